@@ -1,4 +1,4 @@
-/** What tests do with files that differs on Windows. */
+/** File helpers that also work on Windows. */
 import { copyFileSync, mkdirSync, readdirSync, symlinkSync, unlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';

@@ -1,6 +1,6 @@
 /**
- * Keys and the order in which they are asked for. All of it is seeded, so that every contestant gets
- * the same keys in the same order.
+ * Keys and access patterns for tests and benchmarks. They are seeded, so that every cache gets the
+ * same keys in the same order.
  */
 
 /** Returns a function that draws numbers from [0, 1): xorshift32 [1]. */
@@ -16,9 +16,9 @@ export function seeded(seed) {
 }
 
 /**
- * Returns a function that draws ranks from 0 to `count - 1` by Zipf's law with exponent `s`, not 1,
- * by rejection-inversion [1]: no table, which would drive the caches under test out of the
- * processor's own.
+ * Returns a function that draws ranks from 0 to `count - 1` by Zipf's law with exponent `s`, which
+ * must not be 1. It uses rejection-inversion [1], because a lookup table would push the measured
+ * caches out of the CPU cache.
  *
  * [1] W. Hörmann, G. Derflinger, "Rejection-inversion to generate variates from monotone discrete
  * distributions", ACM TOMACS 6 (3), 1996.
@@ -42,13 +42,13 @@ export function zipf(count, s, random) {
 const KEY_LENGTH = 32;
 const bytes = typeof Buffer === 'undefined' ? undefined : Buffer.alloc(KEY_LENGTH);
 
-/** Returns the key of a number: 32 characters, a flat string that nobody has hashed yet. */
+/** Returns the key for a number: a new flat string of 32 characters, without a cached hash. */
 export function freshKey(number) {
   bytes.latin1Write(`user:profile:session:${String(number).padStart(11, '0')}`, 0);
   return bytes.latin1Slice(0, KEY_LENGTH);
 }
 
-/** Returns the keys of 0 to `count - 1`, made in random order so that neighbours lie apart. */
+/** Returns the keys 0 to `count - 1`, allocated in random order to scatter them in memory. */
 export function heldKeys(count, random) {
   const order = Uint32Array.from({ length: count }, (_, at) => at);
   for (let at = count - 1; at > 0; at--) {

@@ -1,8 +1,9 @@
 /**
- * The built package, for the tests: the development bundle, or with `--all` what users install.
+ * Loads the built package for tests: the development bundle, or with `--all` the one that users
+ * install.
  *
- * pkg/ is copied once for each of its states, below target/js-package, so that a build beside
- * running tests does not change what they load.
+ * Each build of pkg/ is copied once to a folder below target/js-package, so that a rebuild does not
+ * change what running tests load.
  */
 import {
   existsSync,
@@ -22,8 +23,8 @@ const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '../..')
 const built = path.join(root, 'pkg');
 
 /**
- * The project that the package is installed in; `node_modules/tidecache` is in it. Programs that a
- * test starts use the test's own.
+ * The project folder that has `node_modules/tidecache`. Child processes of a test use the same
+ * project as the test.
  */
 export const project = process.env.TIDECACHE_PROJECT ?? install();
 
@@ -39,13 +40,13 @@ export function load(name = 'tidecache') {
 
 let copies = 0;
 
-/** Imports a file of the package once more: a module of its own, nothing compiled yet. */
+/** Imports a new instance of one of the package's modules, which has compiled no wasm yet. */
 export function loadFresh(file = 'index.js') {
   return import(`${pathToFileURL(packageFile(file)).href}?copy=${++copies}`);
 }
 
 function install() {
-  // The build writes the manifest last.
+  // The build writes package.json last, so its modification time identifies a finished build.
   const manifest = statSync(path.join(built, 'package.json'), { throwIfNoEntry: false });
   if (manifest === undefined) {
     throw new Error('pkg/ is not built; `cargo xtask test FILE` builds it and runs the file');
@@ -67,7 +68,7 @@ function install() {
   try {
     renameSync(draft, folder);
   } catch {
-    // Another test file was faster; its copy is the same.
+    // Another test file has made an identical copy first.
     rmSync(draft, { recursive: true, force: true });
   }
   return folder;

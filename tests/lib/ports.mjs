@@ -1,2 +1,2 @@
-/** The examples run beside the tests, so both reserve their ports in one way. */
+/** The examples run concurrently with the tests, so both reserve ports with the same function. */
 export { reservePorts } from '../../examples/three-nodes/ports.mjs';

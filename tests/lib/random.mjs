@@ -1,6 +1,6 @@
-/** Chance that can be had again: every draw follows from a seed. */
+/** Seeded random numbers, and the environment variables that select seeds and search lengths. */
 
-/** Returns how much a search does: `few`, or `all` with `ALL_SEEDS=1`. */
+/** Returns `all` with `ALL_SEEDS=1`, and otherwise `few`. */
 export function amount(few, all) {
   return process.env.ALL_SEEDS === '1' ? all : few;
 }
@@ -15,13 +15,13 @@ export function longer(usual, long) {
   return process.env.LONG_SEARCHES === '1' ? long : usual;
 }
 
-/** Returns the seeds to run: the first `count`, the one that `SEED=` names, or `SEEDS=` from it on. */
+/** Returns the seeds to run: 1 to `count`, only `SEED`, or `SEEDS` seeds that start at `SEED`. */
 export function seeds(count) {
   const { SEED, SEEDS = SEED === undefined ? count : 1 } = process.env;
   return Array.from({ length: Number(SEEDS) }, (_, at) => at + Number(SEED ?? 1));
 }
 
-/** Runs `body` for each seed; an error says which one it was. */
+/** Runs `body` for each seed, and adds the failing seed to an error. */
 export async function forSeeds(count, body) {
   for (const seed of seeds(count)) {
     try {
@@ -32,14 +32,14 @@ export async function forSeeds(count, body) {
   }
 }
 
-/** Returns `error` with `where` before its message, also in the stack, which is what is printed. */
+/** Prefixes an error's message with `where`, and its stack too, since the runner prints that. */
 export function told(error, where) {
   error.message = `${where}: ${error.message}`;
   error.stack = `${where}: ${error.stack}`;
   return error;
 }
 
-/** Mulberry32: small, fast, and good enough to draw operations. */
+/** The Mulberry32 generator: small, fast, and good enough to pick random operations. */
 export class Random {
   #state;
 
@@ -61,7 +61,7 @@ export class Random {
     return Math.floor(this.next() * limit);
   }
 
-  /** Whether something that happens `share` of the time happens now. */
+  /** Returns true with the probability `share`. */
   happens(share) {
     return this.next() < share;
   }

@@ -1,6 +1,6 @@
-//! How far a search goes: a little way in `cargo test`, and all of it with `ALL_SEEDS=1`.
+//! The length of randomized tests: short in `cargo test`, and full with `ALL_SEEDS=1`.
 //!
-//! All of it takes minutes unless the crate is optimised, as `cargo xtask test --all` has it.
+//! A full run takes minutes unless the crate is optimised, as it is in `cargo xtask test --all`.
 #![allow(dead_code, reason = "each program uses a part")]
 
 use std::env;

@@ -1,4 +1,4 @@
-/** Parts of src/ts that the package does not export, for the few tests that need them alone. */
+/** Imports internal modules of src/ts, for the few tests that need them in isolation. */
 import { readFile } from 'node:fs/promises';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';

@@ -1,6 +1,6 @@
-/** Small things that many tests need. */
+/** Small helpers that many tests use. */
 
-/** Returns a clock that stands still until it is told otherwise. */
+/** Returns a fake clock that moves only when `advance` is called. */
 export function manualClock(start = 1_000) {
   let time = start;
   return {
@@ -11,16 +11,16 @@ export function manualClock(start = 1_000) {
   };
 }
 
-/** Returns an `onEvicted` that writes down what it is told, in `told`. */
+/** Returns an `onEvicted` callback, and the array `told` in which it records its arguments. */
 export function recorder() {
   const told = [];
   return { told, onEvicted: (...removal) => void told.push(removal) };
 }
 
-/** All reasons for which an entry may leave, or not enter. */
+/** All reasons that `onEvicted` can get, for a removed entry or one that was not admitted. */
 export const REASONS = ['evicted', 'expired', 'deleted', 'replaced', 'cleared', 'refused'];
 
-/** Returns a Promise and what settles it. */
+/** Returns a promise with its `resolve` and `reject`. */
 export function deferred() {
   let resolve;
   let reject;
@@ -32,14 +32,14 @@ export function deferred() {
 
 const { setImmediate } = globalThis;
 
-/** Resolves when everything that waits for nothing but Promises has gone on. */
+/** Resolves after a turn of the event loop, when all pending microtasks have run. */
 export function turn() {
   return new Promise((resolve) => {
     setImmediate(resolve);
   });
 }
 
-/** Returns what the events of `console.error` were while `work` ran. */
+/** Runs `work`, and resolves with all arguments that `console.error` got meanwhile. */
 export async function consoleErrors(work) {
   const errors = [];
   const { error } = console;

@@ -1,13 +1,13 @@
-/** The ways in which a test waits in real time. ESLint refuses other pauses below tests/. */
+/** Timeouts, polling and sleeping in real time. ESLint forbids other sleeps below tests/. */
 import { setTimeout as pause } from 'node:timers/promises';
 
-/** The timeout of a call that has to be answered: no load on the machine makes it pass. */
+/** The timeout for a call that must succeed. Even a very busy machine does not reach it. */
 export const LONG_TIMEOUT_MS = 60_000;
 
-/** The timeout of a call that has to end without it: the test hangs if the call waits for it. */
+/** The timeout for a call that must end without timing out. If it does not, the test hangs. */
 export const ENDLESS_TIMEOUT_MS = 3_600_000;
 
-/** After this long `until` takes the event for lost. It bounds no work, only the wait for a fault. */
+/** The timeout of `until`. It only makes a hanging test fail, and is no limit on speed. */
 const GIVE_UP_MS = 120_000;
 
 /**
@@ -25,9 +25,9 @@ export async function until(what, read) {
 }
 
 /**
- * Lets at least `ms` pass on a clock that the test cannot set, such as that of a server or a
- * browser: to get beyond a deadline there, or to pace a load. The test must also pass if much more
- * time goes by. It shows neither that something has happened nor that nothing will.
+ * Sleeps for at least `ms`, for a clock that the test cannot fake, such as a server's or a
+ * browser's. Use it to get past a deadline there, or to pace a workload. The test must also pass if
+ * much more time goes by. A sleep proves neither that something has happened nor that nothing will.
  */
 export async function letTimePass(ms) {
   const end = performance.now() + ms;

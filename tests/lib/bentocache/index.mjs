@@ -1,4 +1,4 @@
-/** The libraries of this folder, for a program outside it. */
+/** Re-exports the dependencies of this folder, so that code outside it can import them. */
 export { BentoCache, bentostore } from 'bentocache';
 export { memoryDriver } from 'bentocache/drivers/memory';
 export { redisBusDriver, redisDriver } from 'bentocache/drivers/redis';

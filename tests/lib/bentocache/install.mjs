@@ -5,7 +5,7 @@ import path from 'node:path';
 
 import { root } from '../releases/packages.mjs';
 
-/** Installs BentoCache apart from our tools, whose ioredis it refuses. */
+/** Installs BentoCache in a separate project, since it does not accept our version of ioredis. */
 export async function installPeers() {
   const project = path.join(root, 'target/bench/bentocache');
   await cp(new URL('.', import.meta.url), project, { recursive: true });

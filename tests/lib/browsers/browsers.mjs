@@ -1,25 +1,25 @@
-/** The browsers, wherever this machine has them; `CHROME` and `FIREFOX` name others. */
+/** Finds and starts the browsers. `CHROME` and `FIREFOX` override the search in PATH. */
 import { accessSync, constants, readFileSync } from 'node:fs';
 import path from 'node:path';
 
 import { inRoot } from '../projects/project.mjs';
 import { PAGE_GIVE_UP_MS } from './page-waits.mjs';
 
-/** The switches that the WebAssembly tests start the same browsers with. */
+/** The browsers' command-line flags, which the WebAssembly tests use too. */
 const SWITCHES = JSON.parse(readFileSync(inRoot('webdriver.json'), 'utf8'));
 
 const CHROMES = ['chromium', 'chromium-browser', 'google-chrome', 'google-chrome-stable'];
 
-/** Returns the program of Chromium and its switches, as both drivers take them. */
+/** Returns Chromium's path and flags as launch options for Playwright or Puppeteer. */
 export function chromiumCommand(args = SWITCHES['goog:chromeOptions'].args) {
   return { executablePath: find('CHROME', CHROMES), args, headless: true, timeout: 0 };
 }
 
-/** Starts Chromium, with other switches if they are given; playwright-core drives it. */
+/** Starts Chromium with playwright-core. `args` replaces the default flags. */
 export async function startChromium(args) {
   const { chromium } = await import('playwright-core');
   const options = { ...chromiumCommand(args), chromiumSandbox: false };
-  // Its `newPage` makes a context, too.
+  // `browser.newPage` calls `newContext` too, so this covers both.
   return patient(await chromium.launch(options), 'newContext');
 }
 
@@ -45,7 +45,7 @@ export async function startFirefox(extraPrefsFirefox = {}) {
   return patient(await puppeteer.launch({ ...options, extraPrefsFirefox }), 'newPage');
 }
 
-/** Replaces the drivers' default of 30 s in all that a method of `browser` opens. */
+/** Replaces the drivers' default timeout of 30 s in each page or context that `method` opens. */
 function patient(browser, method) {
   const open = browser[method].bind(browser);
   browser[method] = async (options) => {
@@ -56,7 +56,7 @@ function patient(browser, method) {
   return browser;
 }
 
-/** Returns the program that `variable` names, or the first of `names` in PATH. */
+/** Returns the path in the environment variable `variable`, or the first of `names` in PATH. */
 export function find(variable, names) {
   const chosen = process.env[variable];
   if (chosen !== undefined) return chosen;

@@ -1,4 +1,4 @@
-/** Clusters for pages: the project that they are served from, and what runs in them. */
+/** A site for browser tests of `tidecache/cluster`, and the scripts that run in its pages. */
 import { readFileSync } from 'node:fs';
 
 import { makeProject } from '../projects/project.mjs';
@@ -7,12 +7,15 @@ import { PACKAGE } from './site.mjs';
 
 const BLANK = '<!doctype html><meta charset="utf-8" /><link rel="icon" href="data:," />';
 
-/** A node in a worker whose name is its id. */
+/** Worker script that runs a `CacheNode`. The worker's name is the node's id. */
 const NODE = `import { CacheNode } from '${PACKAGE}/cluster.js';
 new CacheNode({ id: self.name, maxTimeout: ${LONG_TIMEOUT_MS} }).attach(self);
 `;
 
-/** A node in a worker or shared worker. It takes an epoch, and answers with its connections. */
+/**
+ * Script of a node in a worker or shared worker. A message sets its epoch, and the reply is its
+ * number of connections.
+ */
 const COUNTING_NODE = `import { CacheNode } from '${PACKAGE}/cluster.js';
 const node = new CacheNode({ id: self.name, maxTimeout: ${LONG_TIMEOUT_MS} });
 const serve = (port) => {
@@ -28,7 +31,10 @@ if ('onconnect' in self) self.onconnect = ({ ports: [port] }) => serve(port);
 else serve(self);
 `;
 
-/** A client in a worker or service worker: uses the cache that it is told of, and says what came. */
+/**
+ * Script of a client in a worker or service worker. Each message has the options of a cache, and
+ * the reply has the result of a write and a read.
+ */
 const CLIENT = `import { DistributedCache } from '${PACKAGE}/cluster.js';
 const use = async ({ key, ...options }) => {
   const cache = new DistributedCache({ timeout: ${LONG_TIMEOUT_MS}, ...options });
@@ -43,7 +49,7 @@ addEventListener('message', ({ data, ports: [port] }) => {
 });
 `;
 
-/** Makes the project of that name; its pages are served from its folder. */
+/** Creates the project `name`, whose folder is the root of the site. */
 export function makeClusterSite(name) {
   const helper = (file) => readFileSync(new URL(`../${file}`, import.meta.url), 'utf8');
   return makeProject(name, {
@@ -57,8 +63,9 @@ export function makeClusterSite(name) {
 }
 
 /**
- * Runs in a page: up to five caches come and go on three workers, or on one shared worker. Before
- * that, the nodes change their epoch twice: without a cache, and with one. Returns what went wrong.
+ * Runs in a page: up to five caches open and close on three workers, or on one shared worker.
+ * Before that, the nodes change their epoch twice: without a cache, and with one. Returns the
+ * failures.
  */
 export async function shareWorkers({ from, timeout, kind, seeds }) {
   const { DistributedCache } = await import(`${from}/cluster.js`);
@@ -93,8 +100,8 @@ export async function shareWorkers({ from, timeout, kind, seeds }) {
 }
 
 /**
- * Runs in a page: three nodes in workers, 32 visitors who write and read back, each a key of its
- * own, and one worker that is terminated meanwhile. Returns what they saw.
+ * Runs in a page: 32 concurrent visitors each write and read back their own key on three nodes in
+ * workers, and one worker is terminated meanwhile. Returns the failures, counts and node states.
  */
 export async function loseWorker({ from, timeout }) {
   const { DistributedCache } = await import(`${from}/cluster.js`);
@@ -123,7 +130,7 @@ export async function loseWorker({ from, timeout }) {
   };
   const visitors = Array.from({ length: 32 }, (_, visitor) => visit(`visitor ${visitor}`));
   await Promise.all(visitors);
-  // Only timeouts show that a worker is gone. These let some pass; who is alive recovers from them.
+  // Only timeouts reveal a terminated worker, so provoke some. The live nodes recover from them.
   const statesNow = () => cache.nodes.map(({ id, state }) => `${id} ${state}`);
   const isSettled = () => statesNow().join() === 'a up,b up,c suspect';
   for (let ms = 50; ms < timeout && !isSettled(); ms *= 1.5) {

@@ -1,6 +1,7 @@
 /**
- * A site for `tidecache/http`: a page, a worker that caches, and an origin that counts, can be slow
- * and can be gone. A second origin without CORS is for opaque responses.
+ * A site for browser tests of `tidecache/http`: a page, a caching service worker, and an origin
+ * that records requests and can be slow or down. A second origin without CORS gives opaque
+ * responses.
  */
 import { createServer } from 'node:http';
 import { readFile } from 'node:fs/promises';
@@ -35,7 +36,7 @@ globalThis.ask = (what) => {
 };
 `;
 
-/** The worker; \`BEFORE\` is replaced by what a test wants to run first. */
+/** The service worker's script. `BEFORE` is replaced with code that a test wants to run first. */
 const WORKER = `
 /* BEFORE */
 import { CacheFirst, createCache, NetworkFirst, route } from '${PACKAGE}';
@@ -76,7 +77,7 @@ addEventListener('message', (event) => event.waitUntil((async () => {
 
 const TYPES = { '.html': 'text/html', '.js': 'text/javascript', '.mjs': 'text/javascript' };
 
-/** Starts both origins; `site` says how they behave. */
+/** Starts both origins. A test controls them by setting the fields of `site`. */
 export async function startHttpSite(name) {
   const project = await makeProject(name);
   const site = { version: '1', before: '', isDown: false, asked: [], answer: undefined };

@@ -1,6 +1,9 @@
-/** Brings the live panel to a million entries, for its test and for `bench --only playground`. */
+/**
+ * Fills the playground's live panel with a million entries, for its test and for `bench --only
+ * playground`.
+ */
 
-/** Makes room for a million entries that live long. */
+/** Sets the controls to a capacity of a million entries and a long TTL. */
 export async function chooseMillion(page) {
   await page.getByLabel('Eviction policy').selectOption('lru');
   for (const [name, value] of Object.entries({ keys: 100, size: 100, ttl: 9 })) {
@@ -16,5 +19,5 @@ export async function fillMillion(page) {
   );
 }
 
-/** Resolves when the table lists them all. */
+/** Resolves when the table lists all million entries. */
 export const listMillion = (page) => page.getByText('1,000,000 listed').waitFor();

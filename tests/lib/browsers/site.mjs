@@ -1,6 +1,6 @@
 /**
- * The site that the browsers visit: a project with the package in it, and one page for each way of
- * loading. Every page ends with `outcome` set, to `{ result }` or `{ error }`.
+ * The site of the browser tests: a project with the package installed, and one page for each way of
+ * loading it. Every page finally sets `outcome` to `{ result }` or `{ error }`.
  */
 import path from 'node:path';
 
@@ -9,7 +9,7 @@ import { browserScript } from '../projects/outlive-contract.mjs';
 import { makeProject, write } from '../projects/project.mjs';
 import { moduleScript } from '../projects/scripts.mjs';
 
-/** Where a page finds the package that no bundler has touched. */
+/** The URL path of the unbundled package. */
 export const PACKAGE = '/node_modules/tidecache';
 
 const page = (script) => `<!doctype html>
@@ -21,24 +21,24 @@ ${script}
 const moduleTag = (source) => `<script type="module" src="${source}"></script>`;
 const classicTag = (source) => `<script src="${source}"></script>`;
 
-/** Any end is an answer; an error crosses as its text. */
+/** Script that turns `outcome` into `{ result }` or `{ error }`, with the error as a string. */
 const SETTLE = `const settled = outcome.then(
   (result) => ({ result }),
   (error) => ({ error: String(error?.stack ?? error) }),
 );
 `;
 
-/** What ends the script of each kind of scope. */
+/** The last lines of a script, which report the outcome from a page or from a kind of worker. */
 const IN_PAGE = `${SETTLE}settled.then((one) => { globalThis.outcome = one; });`;
 const IN_WORKER = `${SETTLE}settled.then((one) => postMessage(one));`;
 const onEvent = (name) => `${SETTLE}addEventListener('${name}', ({ ports: [port] }) => {
   settled.then((one) => port.postMessage(one));
 });`;
-// The listener is there before the script's first turn ends, as service workers want it.
+// Service workers require that listeners are added synchronously, while the script first runs.
 const IN_SERVICE_WORKER = onEvent('message');
 const IN_SHARED_WORKER = onEvent('connect');
 
-/** Pages that start a worker of some kind and show what it answers. */
+/** Page scripts that start one kind of worker, and store its reply in `outcome`. */
 const startWorker = (source, options) => `
 const worker = new Worker('${source}', ${options});
 worker.onmessage = ({ data }) => { globalThis.outcome = data; };
@@ -59,7 +59,7 @@ const startServiceWorker = (source, options) => `
 })().catch((error) => { globalThis.outcome = { error: String(error) }; });
 `;
 
-/** Pages that no bundler is needed for. */
+/** The pages that load the package without a bundler. */
 export const PLAIN = [
   { by: 'a module script, unbundled', path: '/plain.html' },
   { by: 'a module worker, unbundled', path: '/worker.html' },
@@ -67,7 +67,7 @@ export const PLAIN = [
   { by: 'a module service worker, unbundled', path: '/service-worker.html' },
 ];
 
-/** The same scopes, with `tidecache/persist` and `tidecache/channel`. */
+/** Unbundled pages that use `tidecache/persist` and `tidecache/channel`. */
 export const OUTLIVE = [
   { by: 'a module script, with persist and channel', path: '/outlive.html' },
   { by: 'a module worker, with persist and channel', path: '/outlive-worker.html' },
@@ -76,7 +76,9 @@ export const OUTLIVE = [
 
 const outlive = (after) => browserScript({ folder: PACKAGE, after });
 
-/** A page's script that brings the module as a file, which `source` says where to fetch. */
+/**
+ * Returns a page script for `tidecache/slim`. `source` is an expression for the wasm file's URL.
+ */
 const slim = (before, source) =>
   moduleScript({ from: 'tidecache/slim', before, source, after: IN_PAGE });
 
@@ -103,7 +105,7 @@ export function makeSite(name) {
     'outlive-service.html': page(classicTag('/start-outlive-service.js')),
     'start-outlive-service.js': startServiceWorker('/outlive-service.js', "{ type: 'module' }"),
     'outlive-service.js': outlive(IN_SERVICE_WORKER),
-    // For bundlers, by the package's name.
+    // Entry points for the bundlers, which import the package by its name.
     'outlive-page.js': browserScript({ after: IN_PAGE }),
     'page.js': moduleScript({ after: IN_PAGE }),
     'classic-worker.js': moduleScript({ after: IN_WORKER }),

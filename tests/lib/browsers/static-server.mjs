@@ -15,8 +15,8 @@ const TYPES = {
 };
 
 /**
- * Serves the files below `folder`; `answerTo(pathname)` may answer first, with
- * `{ status, headers, body }`, each optional. What is not there is a 404.
+ * Serves the files below `folder`, or a 404. `answerTo(pathname)` may override the response with `{
+ * status, headers, body }`, each of which is optional.
  */
 export async function serve(folder, answerTo = () => undefined) {
   const server = createServer(async (request, response) => {

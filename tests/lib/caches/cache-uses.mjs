@@ -23,15 +23,15 @@ function session({ cache, at, random }, count) {
   cache.sync.get(`session:${at - Math.floor(random() * count)}`);
 }
 
-/** A use that fills its misses, and does something else in a `share` of its steps. */
+/** Returns a workload that calls {@link fill}, or `other` in a `share` of its steps. */
 const sometimes = (share, other, options) => ({
   options,
   step: (state) => (state.random() < share ? other(state) : fill(state.cache, state.key)),
 });
 
 /**
- * Returns the uses of a cache for about `size` entries. Each has the `options` of its cache and a
- * `step`, which takes a millisecond of the cache's clock.
+ * Returns the workloads for a cache of about `size` entries. Each has the `options` of its cache
+ * and a `step`, which takes a millisecond of the cache's clock.
  */
 export const usesFor = (size) => ({ ...lifetimes(size), ...writes(size), ...removals(size) });
 
@@ -126,8 +126,8 @@ export const idsFor = (size, count) =>
   Uint32Array.from({ length: count }, zipf(20 * size, 0.8, seeded(1)));
 
 /**
- * Runs a use on `ids`, watched from step `from` on. Resolves with the rows of `whatIf`, each with
- * the `real` hit rate of the same program with that limit and policy.
+ * Runs a workload on `ids`, with `whatIf` active from step `from` on. Resolves with the rows of
+ * `whatIf`, each with the `real` hit rate of the same workload with that limit and policy.
  */
 export async function compare({ options, step, from = 0 }, size, ids) {
   const keys = Array.from(ids, (id) => `page:${id}`);

@@ -39,7 +39,7 @@ const PRIMITIVES = [
   ...[null, undefined, true, false, 0, -0, -1, 7, 8, 0.1, 1e21, 5e-324, NaN, Infinity, -Infinity],
   ...[2 ** 27 - 1, 2 ** 27, 2 ** 32, 2 ** 53, 0n, 12n, 1n - 10n ** 39n, 10n ** 39n - 1n],
 ];
-/** Values that only devalue can write, that it refuses, or that are easily taken for such. */
+/** Values that only devalue can encode, that it rejects, or that are easily mistaken for either. */
 const UNUSUAL = [
   ...[10n ** 39n, -(10n ** 39n), 1n << 40_000n, Object(1), new Float32Array(2), new ArrayBuffer(1)],
   ...[Object.assign([], { 2: 1 }), new URL('https://example.com'), /a/, Symbol('a'), () => 1],

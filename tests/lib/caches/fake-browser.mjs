@@ -1,9 +1,11 @@
 /**
- * What `tidecache/http` finds in a browser, for tests in Node: Cache Storage with a quota, and a
- * channel between contexts. There is no IndexedDB, so records are read from the bodies.
+ * A fake browser for Node tests of `tidecache/http`: Cache Storage with a quota, and a
+ * `BroadcastChannel`. There is no IndexedDB, so records are read from the stored responses.
  */
 
-/** One origin; `install` before caches are made. Its caches are what its contexts share. */
+/**
+ * The storage of one origin, which all its contexts share. Call `install` before creating caches.
+ */
 export class Browser {
   #caches = new Map();
   #ends = new Set();
@@ -13,7 +15,7 @@ export class Browser {
     this.quota = quota;
   }
 
-  /** Takes the place of the platform's own, for the rest of the process or until the next one. */
+  /** Replaces the platform's globals, until the process ends or another `Browser` is installed. */
   install() {
     const estimate = async () => ({ quota: this.quota, usage: this.bytes() });
     const made = { location: new URL('http://origin.test/'), caches: this.#storage() };
@@ -25,14 +27,14 @@ export class Browser {
     return this;
   }
 
-  /** The bytes of the bodies in all caches, or in the one of a name. */
+  /** Returns the total size of the bodies in the cache `name`, or in all caches. */
   bytes(name) {
     const caches = name === undefined ? [...this.#caches.values()] : [this.#caches.get(name)];
     const bodies = caches.flatMap((cache) => [...(cache?.values() ?? [])]);
     return bodies.reduce((sum, { body }) => sum + body.size, 0);
   }
 
-  /** How many bodies the cache of a name has. */
+  /** Returns the number of responses in the cache `name`. */
   count(name) {
     return this.#caches.get(name)?.size ?? 0;
   }

@@ -1,8 +1,10 @@
-/** Lets the stack overflow at each depth inside a call. It runs in every runtime, so imports nothing. */
+/**
+ * Provokes a stack overflow at each depth inside a call. It has no imports, so it runs anywhere.
+ */
 
 /** More words of stack than any call here needs. */
 const ROOM_MAX = 24_000;
-/** The words of one level of {@link withRoom}. */
+/** The stack size, in words, of one recursion level of {@link withRoom}. */
 const LEVEL = 100;
 /** The words of stack at the start and at the end of a sweep, which are tried in small steps. */
 const FINE_ROOM = 3 * LEVEL;
@@ -38,7 +40,9 @@ export function withRoom(room, work) {
   return outcome;
 }
 
-/** Returns the result of `work`, which runs so near the end that {@link withRoom} is quick. */
+/**
+ * Runs `work` near the end of the stack, where {@link withRoom} is fast, and returns its result.
+ */
 export function nearTheEnd(work) {
   const { result, error } = withRoom(ROOM_MAX, work);
   if (error) throw error;

@@ -1,12 +1,12 @@
-/** Random calls on a persisted cache, in Node and in pages. */
+/** A randomized test of persisted caches, which runs in Node and in pages. */
 
 /**
- * Makes a call for each of `draws`, and compares what is stored with the cache whenever a removal
+ * Makes a call for each of `draws`, and compares the stored data with the cache whenever a removal
  * or `flush` has resolved. Resolves with the first difference, or with the number of comparisons.
- * The clock mostly stands still, and is set back at restarts. The function refers to nothing
- * outside, so that a page can run its text.
+ * The clock mostly stands still, and is set back at restarts. The function is self-contained, so
+ * that a page can run its source text.
  *
- * `open(options)` returns the cache; each of `readers` returns another one with what is stored.
+ * `open(options)` returns the cache. Each of `readers` returns another cache with the stored data.
  */
 export async function searchPersisted(open, readers, draws) {
   let time = 1_800_000_000_000;
@@ -59,8 +59,8 @@ export async function searchPersisted(open, readers, draws) {
       count++;
     }
     if (draw % 20 === 0) {
-      // What has expired would be valid again on a clock that is set back.
-      // A sliding entry would slide backward, which IndexedDB does not store.
+      // When the clock is set back, expired entries would be valid again, and a sliding entry would
+      // slide backward, which IndexedDB does not store.
       const back = draw % 40 === 0 ? 100 : 0;
       for (const one of [cache, cache.namespace('n')]) {
         const isSliding = (key) => back > 0 && one.sync.peek(key) % 5 === 0;

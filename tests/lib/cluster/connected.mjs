@@ -1,4 +1,4 @@
-/** The set-up of a shared cache, which no pause of the machine fails. */
+/** Connects a `DistributedCache`, and retries if a busy machine makes that time out. */
 import { until } from '../wait.mjs';
 
 /**

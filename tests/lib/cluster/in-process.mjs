@@ -1,15 +1,15 @@
-/** Real nodes in this process, each behind a real MessageChannel, and clients of them. */
+/** An in-process cluster: real nodes, which their clients reach over `MessageChannel`s. */
 import { load } from '../package.mjs';
 import { LONG_TIMEOUT_MS, until } from '../wait.mjs';
 
 const { CacheNode, DistributedCache } = await load('tidecache/cluster');
 
-/** Returns a client for real time, whose timeout cannot pass. Its nodes need `maxTimeout`. */
+/** Returns a client with a timeout that real time does not reach. Its nodes need `maxTimeout`. */
 export function patientClient(options) {
   return new DistributedCache({ timeout: LONG_TIMEOUT_MS, ...options });
 }
 
-/** Nodes that live until `close`; `a`, `b`, `c` unless other names are given. */
+/** A set of nodes that run until `close`. Their ids are `a`, `b` and `c` by default. */
 export class Cluster {
   /** The nodes by their ids. */
   nodes = new Map();
@@ -20,28 +20,28 @@ export class Cluster {
     for (const id of ids) this.start(id, options);
   }
 
-  /** Starts a node, anew and empty if there was one of that name. */
+  /** Starts an empty node, which replaces any earlier node with that id. */
   start(id, options = {}) {
     const node = new CacheNode({ id, ...options });
     this.nodes.set(id, node);
     return node;
   }
 
-  /** Returns the address of a node: one end of a channel whose other end the node has. */
+  /** Returns an address for a node: a new `MessagePort` whose other end is attached to the node. */
   address(id) {
     const port = this.silent(id);
     this.nodes.get(id).attach(port.far);
     return port.node;
   }
 
-  /** Returns an address at which nobody answers, and the other end of it. */
+  /** Returns an address that never answers as `node`, and both ports of its channel. */
   silent(id) {
     const { port1: near, port2: far } = new MessageChannel();
     this.#ports.push(near, far);
     return { near, far, node: { address: near, id } };
   }
 
-  /** Returns a client of all nodes, or of those that `nodes` says. */
+  /** Returns a client of `nodes`, by default of all nodes. */
   client({ nodes = [...this.nodes.keys()].map((id) => this.address(id)), ...options } = {}) {
     const client = new DistributedCache({ nodes, ...options });
     this.#clients.push(client);
@@ -51,12 +51,12 @@ export class Cluster {
   /** Resolves when the nodes are {@link warm}. */
   async warm() {
     const client = this.client();
-    // That spares most rounds.
+    // Connecting first saves most rounds of `warm`.
     await client.connect();
     await warm(client);
   }
 
-  /** Ends everything, so that the process can end. */
+  /** Closes all clients, ports and nodes, so that the process can exit. */
   async close() {
     for (const client of this.#clients) await client.close();
     for (const port of this.#ports) port.close();
@@ -64,7 +64,7 @@ export class Cluster {
   }
 }
 
-/** Runs `work` with a cluster of its own. */
+/** Returns a test function that runs `work` with a new cluster, and closes that afterwards. */
 export function withCluster(options, work) {
   return async () => {
     const cluster = new Cluster(options);
@@ -77,9 +77,9 @@ export function withCluster(options, work) {
 }
 
 /**
- * Resolves when the nodes of a client, all of them up, are new no longer: until the largest drift
- * of clocks has passed, each lets nothing in that was drawn before its client knew of it. Nodes
- * that started one after the other become old one after the other, too.
+ * Resolves when all nodes of a client, which must be up, store loaded values. Until the maximum
+ * clock drift has passed, a new node rejects versions that were created before the client knew of
+ * it. Nodes that started at different times also become warm at different times.
  */
 export async function warm(client) {
   let rounds = 0;

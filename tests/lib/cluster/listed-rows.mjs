@@ -1,4 +1,4 @@
-/** {@link MapRows} whose drivers have `listKeys`, and use all the freedom of its contract. */
+/** {@link MapRows} whose drivers have a `listKeys` that is as sloppy as its contract allows. */
 import { MapRows } from './map-rows.mjs';
 
 const PAGE_KEYS = 100;

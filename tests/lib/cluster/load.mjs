@@ -1,4 +1,4 @@
-/** 32 clients in processes of their own that use the nodes, and what they were told. */
+/** A workload of 32 cluster clients in child processes, and the history of their calls. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
@@ -15,14 +15,14 @@ const folder = path.join(root, 'target/cluster-e2e');
 mkdirSync(folder, { recursive: true });
 
 const run = promisify(execFile);
-/** When the simulator's time begins. */
+/** The Unix time at which the simulator's clock starts. */
 const EPOCH_MS = 1_700_000_000_000n;
-/** What is added to the clock that all processes share. */
+/** Converts `process.hrtime`, which all processes share, to nanoseconds since `EPOCH_MS`. */
 const clockOffset = (BigInt(Date.now()) - EPOCH_MS) * 1_000_000n - process.hrtime.bigint();
 
 /** Builds the checker and returns its path. */
 async function buildChecker() {
-  // `cargo test` has built it.
+  // `cargo test` has already built it, so this only finds its path.
   const words = ['test', '--test', 'history', '--no-run', '--message-format=json'];
   const { stdout } = await run('cargo', words, { cwd: root, maxBuffer: 1 << 26 });
   const built = stdout.split('\n').filter((line) => line.includes('"executable":"'));
@@ -30,16 +30,19 @@ async function buildChecker() {
     .executable;
 }
 
-/** The test program that has the checker: `TIDECACHE_HISTORY`, or else built here. */
+/** The Rust test binary that checks histories: `TIDECACHE_HISTORY`, or else built here. */
 const checker = process.env.TIDECACHE_HISTORY ?? (await buildChecker());
 
-/** After so many operations most clients have had the 20 answers of each node that they hedge by. */
+/** After this many operations, most clients have the 20 replies per node that hedging needs. */
 export const HEDGING_CALLS = 50;
 
-/** The share of the clients that go on beside a silent node: others wait a part of the timeout. */
+/**
+ * The share of clients that keep going while a node is unresponsive. The others wait for a part of
+ * their timeout.
+ */
 export const HEDGING_SHARE = 0.25;
 
-/** Returns the present as histories have it. */
+/** Returns the current time on the clock of the histories, in nanoseconds. */
 export function now() {
   return process.hrtime.bigint() + clockOffset;
 }
@@ -84,7 +87,7 @@ export class Load {
     this.#files.push(file);
     const { child } = await start('clients', whole, shiftMs);
     this.#processes.push(Object.assign(child, { isShifted: shiftMs !== undefined }));
-    // After a failure nobody stops it, and the test's process would wait for it.
+    // A failed test does not call `stop`, and its process would wait for this child.
     this.#world.ends(() => this.#processes.includes(child) && child.kill('SIGKILL'));
   }
 
@@ -93,12 +96,12 @@ export class Load {
     return this.#tell({ count, share });
   }
 
-  /** Resolves when each client has a link to each node that answers. */
+  /** Resolves when every client reports all nodes as `up`. */
   linked() {
     return this.#tell('linked');
   }
 
-  /** Resolves with the answer of each process; rejects if one ends before it. */
+  /** Sends a message to each process and resolves with the replies. Rejects if one exits first. */
   #tell(what) {
     const told = this.#processes.map(async (child) => {
       child.send(what);
@@ -110,7 +113,7 @@ export class Load {
     return Promise.all(told);
   }
 
-  /** Ends the clients; resolves with what they asked and were told. */
+  /** Stops the clients, and resolves with the history of their calls. */
   async stop() {
     const all = await this.#tell('stop');
     for (const child of this.#processes.splice(0)) {
@@ -125,7 +128,7 @@ export class Load {
   }
 }
 
-/** What clients were told. */
+/** The history of all clients' calls and results. */
 export class Told {
   #file;
   #text;
@@ -134,7 +137,8 @@ export class Told {
     this.#file = path.join(folder, `${name}.txt`);
     this.stats = stats;
     this.calls = text.split('\n').slice(0, -1).map(parse);
-    // A touch may act until its timeout. No call has reached that, so the checker gets less.
+    // A touch may take effect until its timeout. No call has timed out, so the checker gets the
+    // duration of the longest call instead.
     const timeout = this.calls.reduce((most, { ms }) => Math.max(most, Math.ceil(ms)), 2_000);
     const head = Object.entries({ ...plan, timeout, max_ttl: 86_400_000 });
     this.#text = `plan ${head.map((pair) => pair.join('=')).join(' ')}\n${text}`;
@@ -144,19 +148,19 @@ export class Told {
     return this.calls.filter(({ line }) => line.includes(' failed '));
   }
 
-  /** Returns the longest call that was under way between two moments, in milliseconds. */
+  /** Returns the slowest call that overlaps the interval between two timestamps. */
   worst(from, to) {
     const within = this.calls.filter(({ begun, ended }) => begun < to && ended > from);
     return within.reduce((one, other) => (one.ms > other.ms ? one : other));
   }
 
-  /** Returns how long calls took, by their share. */
+  /** Returns a quantile of the calls' durations, in milliseconds. */
   quantile(share, calls = this.calls) {
     const sorted = calls.map(({ ms }) => ms).sort((one, other) => one - other);
     return sorted[Math.min(sorted.length - 1, Math.floor(share * sorted.length))];
   }
 
-  /** Throws unless the simulator's checker agrees with everything; resolves with what it counts. */
+  /** Runs the simulator's checker on the history. Resolves with its summary, or rejects. */
   async check() {
     writeFileSync(this.#file, this.#text);
     const env = { ...process.env, HISTORY: this.#file };

@@ -1,4 +1,4 @@
-/** A `Pool` of `pg` for virtual time, which answers `postgresEngine` from a `Map`. */
+/** A fake `Pool` of `pg` for virtual time. It answers `postgresEngine` from a `Map`. */
 
 const ignore = () => undefined;
 const pause = (ms) => new Promise((resolve) => (ms > 0 ? setTimeout(resolve, ms) : resolve()));

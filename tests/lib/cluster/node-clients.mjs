@@ -1,25 +1,25 @@
-/** Clients of a node that say what they want, well-behaved or not. */
+/** Low-level clients that send arbitrary commands to a node, valid or not. */
 import { WebSocket } from 'ws';
 
 import { command, commands, replies } from './resp.mjs';
 
 export const PROTOCOL = 'tidecache.resp3.v1';
 export const FRAMES_TYPE = 'application/vnd.tidecache.resp3';
-/** The longest frame that a node takes. */
+/** The largest frame that a node accepts. */
 export const FRAME_BYTES_MAX = (1 << 20) + 4096;
 
-/** Returns the second protocol that carries a token. */
+/** Returns the WebSocket subprotocol that carries a token. */
 export function bearer(token) {
   return `bearer.${Buffer.from(token).toString('base64url')}`;
 }
 
-/** Returns a request with commands. */
+/** Returns an HTTP request for `/v1/frames`, whose body has encoded commands. */
 export function frames(body, headers = {}, url = 'http://node.test/v1/frames') {
   const all = { 'content-type': FRAMES_TYPE, ...headers };
   return new Request(url, { method: 'POST', headers: all, body });
 }
 
-/** Resolves with what a node answers to commands in one body. */
+/** Sends commands to a node in one HTTP body, and resolves with the replies. */
 export async function ask(node, ...list) {
   const response = await node.fetch(frames(commands(...list)));
   return replies(new Uint8Array(await response.arrayBuffer()));
@@ -27,7 +27,7 @@ export async function ask(node, ...list) {
 
 /** A WebSocket to a node. */
 export class Client {
-  /** What has arrived and was not asked for: values of RESP. */
+  /** The RESP values that have arrived, and that `take` has not returned yet. */
   heard = [];
   #waiting = [];
 
@@ -37,14 +37,14 @@ export class Client {
       this.heard.push(...replies(data, textOf));
       this.#waiting.splice(0).forEach((resolve) => resolve());
     });
-    // The close says so.
+    // The `close` event follows each error.
     socket.on('error', () => undefined);
     this.closed = new Promise((resolve) => {
       socket.on('close', resolve);
     });
   }
 
-  /** Connects; rejects with the status of a refusal. Strings are text, or what `textOf` says. */
+  /** Connects, or rejects with the HTTP status. `textOf` decodes strings, by default as UTF-8. */
   static async open(url, { token, protocols = [PROTOCOL], textOf, ...options } = {}) {
     const offered = token === undefined ? protocols : [...protocols, bearer(token)];
     const socket = new WebSocket(url, offered, options);
@@ -59,7 +59,7 @@ export class Client {
     return client;
   }
 
-  /** Sends commands and resolves with as many values as they are. */
+  /** Sends commands, and resolves with one value for each. */
   async ask(...list) {
     this.socket.send(commands(...list));
     return this.take(list.length);
@@ -70,7 +70,7 @@ export class Client {
     this.socket.send(command(words));
   }
 
-  /** Resolves with the next values. */
+  /** Resolves with the next `count` values. */
   async take(count) {
     while (this.heard.length < count) {
       if (this.socket.readyState === WebSocket.CLOSED) {
@@ -86,7 +86,7 @@ export class Client {
     return this.heard.splice(0, count);
   }
 
-  /** Closes it from this side. */
+  /** Closes the connection, and waits until it is closed. */
   async close() {
     this.socket.close();
     await this.closed;

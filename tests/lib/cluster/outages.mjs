@@ -61,7 +61,7 @@ export async function cutOff(network) {
   await network.cache.getMany(['1', '2', '3'], { whenUnavailable: 'load', consistency: 'quorum' });
 }
 
-/** Resolves when a client owes nothing. */
+/** Resolves when a client has no pending deletes. */
 export const untilPaid = (cache) => until('all is paid', () => cache.getStats().debts === 0);
 
 /**

@@ -4,7 +4,7 @@ import { LONG_TIMEOUT_MS, until } from '../wait.mjs';
 
 const { DistributedCache } = await load('tidecache/cluster');
 
-/** The flags of a node that allows the timeout of such a client. */
+/** The flags with which a node allows the long timeout of {@link newCache}. */
 export const PATIENT = ['--max-timeout', `${LONG_TIMEOUT_MS}ms`];
 
 /** Returns a client; the caller closes it. */
@@ -13,8 +13,9 @@ export function newCache(options) {
 }
 
 /**
- * Resolves when a read fails with a message like `expected`. For faults after which a client tries
- * again until its timeout: that is short, so a read may also end before the first attempt.
+ * Resolves when a read fails with a message like `expected`. Use it for faults that a client
+ * retries until its timeout. The timeout is short, so a read may also time out before its first
+ * attempt, and is then repeated.
  */
 export async function untilReadFails(options, expected, before = () => undefined) {
   const cache = newCache({ ...options, timeout: 100 });

@@ -1,4 +1,6 @@
-/** Caches that come and go on the same ports. This file runs in Node and in pages. */
+/**
+ * Opens and closes caches concurrently on the same `MessagePort`s. It runs in Node and in pages.
+ */
 import { Random } from '../random.mjs';
 
 const KEYS = Array.from({ length: 40 }, (_, at) => `key ${at}`);

@@ -1,22 +1,24 @@
 /**
- * One client that uses a cluster at random, one operation after the other, and writes down what it
- * asked and was told; tests/cluster/history/record.rs says how.
+ * A cluster client that makes random calls, one at a time, and logs each call with its result.
+ * tests/cluster/history/record.rs describes the format.
  */
 import process from 'node:process';
 
 import { letTimePass } from '../wait.mjs';
 
 const TTLS_MS = [300, 2_000, 60_000];
-/** Up to 4 KiB travel with every reply, more only once. */
+/**
+ * Value sizes. Every replica's reply includes a value of up to 4 KiB; a larger one is sent once.
+ */
 const PADDINGS = [0, 10, 0, 100, 5_000, 0, 1_000, 20, 30, 0, 40_000];
 
-/** Returns the value of a name: from any part of it the rest follows. */
+/** Returns the value for a name: the name, with padding that follows from its number. */
 export function valueOf(name) {
   const number = Number(name.slice(name.lastIndexOf('-') + 1));
   return `${name}${'.'.repeat(PADDINGS[number % PADDINGS.length])}`;
 }
 
-/** Returns the name of a value; throws if it is none that was written. */
+/** Returns the name in a value. Throws if the value is corrupt. */
 export function nameOf(value) {
   const [name] = value.split('.', 1);
   if (value !== valueOf(name)) {
@@ -25,7 +27,7 @@ export function nameOf(value) {
   return name;
 }
 
-/** Returns what a failure of a quorum is written as; throws what is none. */
+/** Formats a quorum error for the history, and rethrows any other error. */
 function failure(error) {
   if (error.code !== 'ERR_CACHE_QUORUM') {
     throw error;
@@ -37,12 +39,12 @@ function failure(error) {
 
 export class Talker {
   lines = [];
-  /** What must not happen at all. */
+  /** The stacks of unexpected errors, which fail the test. */
   faults = [];
   #plan;
   #count = 0;
   #isStopped = false;
-  /** Called after each operation; the next one waits for what it returns. */
+  /** Called after each operation. The next operation waits for the promise that it returns. */
   #afterStep = () => undefined;
 
   constructor(cache, plan) {
@@ -93,7 +95,7 @@ export class Talker {
   }
 
   #get(key, consistency) {
-    // A read of all is an error while a node is down, as it should be.
+    // A read with `'all'` rightly fails while a node is down, so the plan has to allow such reads.
     const of = this.#plan.alls === true || consistency === 'one' ? consistency : 'quorum';
     return this.#tell(
       `get ${key} ${of}`,
@@ -116,7 +118,10 @@ export class Talker {
     return this.#tell(`touch ${key} ${ttl}`, touch, (is) => (is ? 'touched' : 'untouched'));
   }
 
-  /** A load is two requests: who gets the lease fills. What others loaded tells no version. */
+  /**
+   * Logs a load as two requests: taking the lease, and filling the key. A value that another client
+   * has loaded has no visible version, so it is not logged.
+   */
   async #load(key, ttl) {
     const name = this.#name();
     const begun = this.#now();
@@ -137,7 +142,7 @@ export class Talker {
     const answer = this.cache.getStats().unstored === unstored ? 'stored' : 'unstored';
     const { number } = this.#plan;
     this.lines.push(`${number} ${begun} ${leased} load ${key} ${lease} leased\n`);
-    // Its value is as old as the load, so it is no sooner begun than leased.
+    // The value is as old as the load, so the fill begins right after the lease was granted.
     this.#note(leased + 1n, `fill ${key} ${lease} ${name} ${ttl} ${answer}`);
   }
 
@@ -146,7 +151,7 @@ export class Talker {
     let told;
     try {
       const got = await ask();
-      // The end comes first: what is said of it takes time of its own.
+      // Read the clock first, because formatting the result takes time too.
       const ended = this.#now();
       told = typeof answer === 'string' ? answer : answer(got);
       this.lines.push(`${this.#plan.number} ${begun} ${ended} ${asked} ${told}\n`);
@@ -163,7 +168,7 @@ export class Talker {
     return `v${this.#plan.number}-${++this.#count}`;
   }
 
-  /** Nanoseconds by a clock that all processes share, since the simulator's epoch. */
+  /** Returns the nanoseconds since the simulator's epoch, on a clock that all processes share. */
   #now() {
     return process.hrtime.bigint() + BigInt(this.#plan.clockOffset);
   }

@@ -1,4 +1,4 @@
-/** Real nodes in processes of their own, what is between, and an end of everything. */
+/** End-to-end test harness: real nodes in child processes, their proxies, and the clean-up. */
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import process from 'node:process';
@@ -16,17 +16,17 @@ import { commands } from './resp.mjs';
 
 const { DistributedCache } = await load('tidecache/cluster');
 
-/** A reply to `TC.GET`: its kind and version, the end of what was known, the value of what is. */
+/** Matches a reply to `TC.GET`: its kind and version, and the expiry and value if it has them. */
 const KNOWN = new RegExp(
   '\\+(held|gone|dead|forgot)\r\n\\$16\r\n([^]{16})\r\n' +
     '(?::(\\d+)\r\n)?(?::\\d+\r\n\\$\\d+\r\n([^]*)\r\n)?',
 );
 
-/** Every process that was started: whatever happens, none of them stays. */
+/** All running child processes. They are killed on exit, even after a failure. */
 const children = new Set();
 process.on('exit', () => children.forEach((child) => child.kill('SIGKILL')));
 
-/** Processes that wait for another plan, by their program: a start costs more than most tests. */
+/** Idle processes for reuse, by program. Starting one takes longer than most tests. */
 export const spare = { node: [], clients: [] };
 after(() => {
   const all = Object.values(spare).flat();
@@ -35,7 +35,7 @@ after(() => {
 
 const programs = new URL('children/', import.meta.url);
 
-/** Starts a program of `children/`, its clock off by `shiftMs`; its first message is awaited. */
+/** Starts a program of `children/` with its clock shifted by `shiftMs`, and awaits its reply. */
 export async function start(name, plan, shiftMs = 0) {
   const child = (shiftMs === 0 ? spare[name].pop() : undefined) ?? forked(name, shiftMs);
   const ended = child.ended.then(() => {
@@ -59,7 +59,7 @@ function forked(name, shiftMs) {
   return child;
 }
 
-/** Three nodes, or those that `ids` says, at ports that they keep. */
+/** A cluster of nodes, three by default. A node keeps its port when it restarts. */
 export class World {
   nodes = new Map();
   #options;
@@ -74,7 +74,7 @@ export class World {
     await Promise.all(ids.map((id) => this.startNode(id)));
   }
 
-  /** Starts a node, empty, where it was before if it was. */
+  /** Starts an empty node, on its previous port if it has run before. */
   async startNode(id, options = this.#options) {
     const port = await this.portOf(id);
     const plan = { id, port, maxTimeout: ENDLESS_TIMEOUT_MS, ...options };
@@ -82,12 +82,14 @@ export class World {
     this.nodes.set(id, { id, child, url: told.url, port });
   }
 
-  /** Resolves with the port that a node keeps: nobody else gets it while the node is away. */
+  /**
+   * Resolves with a node's port. It is reserved, so no other test gets it while the node is down.
+   */
   async portOf(id) {
     return this.nodes.get(id)?.port ?? (await reservePorts(1))[0];
   }
 
-  /** Sends a signal to a node; resolves when a kill has been. */
+  /** Sends a signal to a node. After `SIGKILL`, waits until the process has exited. */
   async signal(id, name) {
     const { child } = this.nodes.get(id);
     child.kill(name);
@@ -101,26 +103,28 @@ export class World {
     return (await once(child, 'message'))[0];
   }
 
-  /** Returns the addresses of nodes for clients; `proxies` are in the place of some. */
+  /**
+   * Returns the nodes' addresses for a client. A node in `proxies` is reached through its proxy.
+   */
   addresses(proxies = {}, ids = [...this.nodes.keys()]) {
     return ids.map((id) => ({ id, address: proxies[id]?.url('ws') ?? this.nodes.get(id).url }));
   }
 
-  /** Puts a proxy before a node. */
+  /** Starts a TCP proxy in front of a node. */
   async proxy(id) {
     const proxy = await TcpProxy.start(this.nodes.get(id).port);
     this.ends(() => proxy.close());
     return proxy;
   }
 
-  /** Returns a client of this process. By default no call of it times out. */
+  /** Returns a client in this process. By default its calls do not time out. */
   client({ nodes = this.addresses(), ...options } = {}) {
     const cache = new DistributedCache({ nodes, WebSocket, timeout: LONG_TIMEOUT_MS, ...options });
     this.ends(() => cache.close());
     return cache;
   }
 
-  /** Resolves with what one node answers to commands, asked beside all clients. */
+  /** Sends commands to one node on a separate connection, and resolves with the replies. */
   async raw(id, ...commands) {
     const socket = await Client.open(this.nodes.get(id).url, { token: this.#options.tokens?.[0] });
     try {
@@ -130,14 +134,14 @@ export class World {
     }
   }
 
-  /** Resolves with what each node knows of a key: its kind, version and end; `value` if held. */
+  /** Resolves with each node's record of a key: `{ kind, version, end }`, and `value` if held. */
   async known(key, ids = [...this.nodes.keys()]) {
     const body = commands(['TC.HELLO', '1', '1'], ['TC.GET', key]);
     const answers = ids.map(async (id) => {
       const url = `${this.nodes.get(id).url.replace('ws:', 'http:')}/v1/frames`;
       const headers = { 'content-type': FRAMES_TYPE };
       const response = await fetch(url, { method: 'POST', headers, body });
-      // Versions are bytes, so each byte is a letter here.
+      // Versions are binary, and latin1 maps each byte to one character.
       const text = Buffer.from(await response.arrayBuffer()).toString('latin1');
       const [, kind, version, end, value] = KNOWN.exec(text);
       return [id, { kind, version: Buffer.from(version, 'latin1').toString('hex'), end, value }];
@@ -146,8 +150,8 @@ export class World {
   }
 
   /**
-   * Resolves when the nodes are new no longer: for the largest drift of clocks they let nothing in
-   * that was written at once, as they could have forgotten something newer.
+   * Resolves when the nodes accept writes. For the maximum clock drift after its start, a node
+   * rejects current versions, since it may have forgotten a newer one.
    */
   async warm() {
     const floors = Object.values(await this.known('nobody'));
@@ -155,12 +159,12 @@ export class World {
     await until('the nodes are warm', () => Date.now() > Math.max(...ms));
   }
 
-  /** Has something done when the test ends. */
+  /** Registers a clean-up function for the end of the test. */
   ends(work) {
     this.#ending.push(work);
   }
 
-  /** Ends all; with `isSpared` the processes of the nodes stay for other tests. */
+  /** Runs the clean-up and kills the nodes. With `isSpared`, keeps their processes for reuse. */
   async end(isSpared = false) {
     await Promise.allSettled(this.#ending.reverse().map((work) => work()));
     for (const { child } of this.nodes.values()) {
@@ -174,7 +178,7 @@ export class World {
   }
 }
 
-/** A test with a world of its own; it says by which seed it can be had again. */
+/** Declares a test that gets a new `World`, and prints the seed that reproduces it. */
 export function e2e(name, { ids, options }, work) {
   test(name, async (t) => {
     const seed = Number(process.env.SEED ?? 1);

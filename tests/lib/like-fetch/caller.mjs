@@ -195,7 +195,7 @@ export class Call {
     const { send } = this.#way;
     const sending = send(...this.#arguments);
     if (isChangedAfterCall) {
-      // As a loop does that uses one URL, one set of options or one buffer for all its calls.
+      // Like a loop that reuses one URL, one options object or one buffer for all its calls.
       url.pathname = '/changed';
       headers['x-page'] = '2';
       init.body = 'changed';

@@ -18,8 +18,8 @@ export const inNode = (program = process.execPath) => [program, '--expose-gc'];
 
 /**
  * Resolves with the seeds that differ, each with its `plan`, the `lines` that say how, and the
- * cached `result`. `way` is a name in `ways.mjs`, and `folder` has the package. With `patience`, an
- * event counts as lost after so many looks.
+ * cached `result`. `way` is a name in `ways.mjs`, and `folder` has the package. `patience` is the
+ * number of polls after which an event counts as lost.
  */
 export async function differingSeeds(t, { way, folder, seeds, command = inNode(), patience }) {
   const origin = await startPlannedOrigin(t);

@@ -9,7 +9,7 @@ import { differences, mustClose } from './differences.mjs';
 import { planOf } from './plans.mjs';
 import { WAYS } from './ways.mjs';
 
-/** So many plans run at the same time, and share their collections. */
+/** How many plans run concurrently. They share their garbage collections. */
 const AT_ONCE = 50;
 
 const { way, folder, origin, seeds } = JSON.parse(process.argv[2]);

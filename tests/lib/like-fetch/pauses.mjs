@@ -5,7 +5,9 @@ import { letTimePass } from '../wait.mjs';
 
 const collect = globalThis.Bun ? () => globalThis.Bun.gc(true) : globalThis.gc;
 
-/** After so many looks an event counts as lost. By default they take at least two minutes. */
+/**
+ * The number of polls after which an event counts as lost. The default takes two minutes or more.
+ */
 const PATIENCE = Number(process.env.PATIENCE ?? 6_000);
 
 let next;

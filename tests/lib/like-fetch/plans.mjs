@@ -3,10 +3,10 @@ import { Random } from '../random.mjs';
 
 /** The replies of `origin.mjs` that a cache can store whole. */
 const WHOLE = ['small', 'small', 'small', 'large', 'empty', 'chunked', 'gzip', 'cookies'];
-/** Those that only an abort or a cancellation ends. */
+/** The replies that end only by an abort or a cancellation. */
 export const ENDLESS = ['stalled', 'endless', 'events'];
 const OTHERS = ['badGzip', 'cut', 'silent', 'reset', '204', '304', '404', '500', '999'];
-/** Those that a handler cannot pass on as it gets them from `fetch`. */
+/** The replies that a handler cannot forward as it gets them from `fetch`. */
 const NOT_FOR_PROXIES = ['gzip', 'badGzip', '999'];
 
 /** The ways in which `caller.mjs` reads a whole body, and in which it leaves one unread. */

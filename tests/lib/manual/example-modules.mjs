@@ -4,7 +4,7 @@ import { transform } from 'esbuild';
 import { inRoot, run, write } from '../projects/project.mjs';
 import { withChecks } from './examples.mjs';
 
-/** Returns an example as a module that Node 20 reads, with its checks. */
+/** Compiles an example, with its checks, to a module that runs in Node 20. */
 export async function moduleOf({ code, language }) {
   const lib = new URL('./expect.mjs', import.meta.url).href;
   const checks = `import { expectThrow, expectValue } from ${JSON.stringify(lib)};\n`;
@@ -16,13 +16,13 @@ export async function moduleOf({ code, language }) {
   return checks + text;
 }
 
-/** Type-checks the examples in TypeScript at once; returns the complaint, if there is one. */
+/** Type-checks the TypeScript examples in one run. Resolves with the errors, if there are any. */
 export async function typeCheck(project, names, libs = []) {
   const compilerOptions = {
     lib: ['ES2022', 'ESNext.Disposable', ...libs],
     module: 'NodeNext',
     noEmit: true,
-    // types.mjs checks the declarations themselves.
+    // tests/package/types.mjs checks the declaration files themselves.
     skipLibCheck: true,
     strict: true,
     target: 'ES2022',

@@ -1,22 +1,24 @@
 /**
- * The examples in Markdown: finding them, and turning what they say they give into checks.
+ * Finds the code examples in Markdown, and turns the results in their comments into assertions.
  *
- * A block of `js` or `ts` is an example, a module of its own. The words after the language change
- * that:
+ * Each `js` or `ts` block is an example, and runs as a separate module. A word after the language
+ * changes that:
  *
  * - `no-run REASON`: it is not run (it needs a page, a server, a database);
- * - `continued`: it goes on where the last block that is run ended.
+ * - `continued`: it is appended to the last block that is run.
  *
- * What a reader can do without stands in a comment before the block, `<!-- setup: CODE -->`. At the
- * end of a line, `// => VALUE` is checked: the value as JavaScript reads it, or as Node prints it;
- * `// => throws NAME_OR_CODE` likewise. The statement before it is an expression, a `console.log` of
- * one, or a `const` with one name.
+ * Set-up code that readers need not see is in a comment before the block, `<!-- setup: CODE -->`.
+ * At the end of a line, `// => VALUE` is checked: VALUE is a JavaScript expression, or the value as
+ * Node prints it. `// => throws NAME_OR_CODE` is checked too. The statement before it must be an
+ * expression, a `console.log` of one, or a `const` with one name.
  */
 import ts from 'typescript';
 
 const BLOCK = /(?:<!-- setup:([^]*?)-->\s*)?^```(js|ts)\b(.*)\n([^]*?)^```$/gm;
 
-/** Returns the examples of a text: `{ line, language, code, reason }`, with `reason` not to run. */
+/**
+ * Returns a text's examples as `{ line, language, code, reason }`. Only `no-run` has a `reason`.
+ */
 export function examplesOf(text) {
   const found = [];
   for (const [whole, setup = '', language, words, body] of text.matchAll(BLOCK)) {

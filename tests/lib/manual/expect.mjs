@@ -1,7 +1,7 @@
-/** What an example with checks imports. It is apart from examples.mjs, which loads TypeScript. */
+/** The assertions that examples import. They are not in examples.mjs, which loads TypeScript. */
 import { isDeepStrictEqual, inspect } from 'node:util';
 
-/** Throws unless `value` is what `said` reads or prints as. */
+/** Throws unless `said` evaluates to `value`, or equals it as Node prints it. */
 export function expectValue(value, said) {
   const printed = inspect(value, { breakLength: Infinity });
   if (printed !== said && !reads(said, value)) {
@@ -9,7 +9,7 @@ export function expectValue(value, said) {
   }
 }
 
-/** Returns whether `said`, an expression of our own documentation, has that value. */
+/** Whether `said`, an expression from our own documentation, evaluates to `value`. */
 function reads(said, value) {
   try {
     return isDeepStrictEqual(value, new Function(`return (${said});`)());
@@ -18,7 +18,7 @@ function reads(said, value) {
   }
 }
 
-/** Throws unless `run` rejects with an error of that name or code. */
+/** Throws unless `run` rejects with an error that has the name or code in `said`. */
 export async function expectThrow(run, said) {
   const wanted = said.replace('throws ', '').trim();
   const error = await run().then(

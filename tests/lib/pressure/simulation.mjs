@@ -95,14 +95,14 @@ function outdatedAmong(requests, ttl) {
   const idOf = ({ key, loadedAt }) => `${key} ${loadedAt}`;
   const foundExpiredAt = new Map();
   for (const request of requests.toReversed()) {
-    // The second allows for the whole seconds of HTTP.
+    // The extra second is needed because HTTP counts whole seconds.
     const isExpired = request.sentAt > request.loadedAt + ttl + 1000;
     if (isExpired) foundExpiredAt.set(idOf(request), request.sentAt);
   }
   return (request) => request.sentAt > foundExpiredAt.get(idOf(request)) + PATIENCE_MS;
 }
 
-/** The yardstick: one query for each key and TTL, however long it takes. */
+/** The reference cache: one query for each key and TTL, however long it takes. */
 export function mapOfPromises(database, ttl) {
   const promises = new Map();
   return (key) => {

@@ -1,9 +1,9 @@
 /**
- * The bundlers, each with as few settings as it takes and no plugin for us; rollup's resolver is
- * what everybody who bundles npm packages with it has.
+ * Runs the bundlers with minimal settings and no plugin for this package. Rollup gets its resolver
+ * plugin, which every project that bundles npm packages has.
  *
- * Each `bundle` turns `entry` of `project` into a file below `project`/`to` and returns its path. A
- * warning is an error: a package that bundles with warnings is not one that works at once.
+ * Each `bundle` turns `entry` of `project` into a file below `project`/`to` and returns its path.
+ * Warnings are errors, because the package must work out of the box.
  */
 import path from 'node:path';
 
@@ -16,7 +16,7 @@ import webpack from 'webpack';
 import { longer } from '../random.mjs';
 import { versionOf } from './runtimes.mjs';
 
-/** What every bundler here takes: `target` is 'node' or 'browser', `format` 'esm', 'cjs', 'iife'. */
+/** For each `bundle`, `target` is 'node' or 'browser', and `format` is 'esm', 'cjs' or 'iife'. */
 export const BUNDLERS = [
   { runtime: 'webpack', version: versionOf('webpack'), bundle: bundleByWebpack },
   { runtime: 'esbuild', version: versionOf('esbuild'), bundle: bundleByEsbuild },
@@ -101,7 +101,7 @@ function fail(warning) {
   throw new Error(warning.message ?? String(warning));
 }
 
-/** Returns a logger for Vite that is silent until there is something wrong, a slow machine aside. */
+/** Returns a Vite logger that throws on errors and warnings, except warnings about timings. */
 export function failingLogger() {
   const logger = vite.createLogger('silent');
   const warn = (message) => /_TIMINGS\]/.test(message) || fail(message);

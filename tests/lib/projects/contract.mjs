@@ -1,11 +1,11 @@
 /**
- * One little script that every runtime and every bundle runs, and what it must print.
+ * The smoke test that runs in every runtime and every bundle, and its expected result.
  *
- * The function stands alone: its source text goes into modules, CommonJS files, workers and bundles,
- * so it may use nothing from outside but its argument. All time is the script's own.
+ * The function's source text is pasted into modules, CommonJS files, workers and bundles, so it may
+ * use nothing from outside but its argument. It has its own fake clock.
  */
 
-/** What the package exports, by name, so that each loader must find each of them. */
+/** The exports of `tidecache`. Every way of loading the package must find all of them. */
 export const NAMES = [
   'CacheConflictError',
   'CacheConnectionError',
@@ -26,13 +26,13 @@ export const NAMES = [
   'withCache',
 ];
 
-/** What `tidecache/bytes` exports. */
+/** The exports of `tidecache/bytes`. */
 export const BYTES_NAMES = ['CacheError', 'CacheSerializationError', 'bytes'];
 
-/** What `tidecache/lru` exports. */
+/** The exports of `tidecache/lru`. */
 export const LRU_NAMES = ['CacheError', 'EvictionPolicy', 'LRUCache'];
 
-/** What each adapter exports, for the framework that its entry is named after. */
+/** The exports of each adapter, by the name of its entry point. */
 export const ADAPTER_NAMES = {
   apollo: ['apolloCache'],
   express: ['keepCookies', 'routeCache'],
@@ -43,7 +43,7 @@ export const ADAPTER_NAMES = {
   unstorage: ['unstorageDriver'],
 };
 
-/** What `tidecache/cluster` exports. */
+/** The exports of `tidecache/cluster`. */
 export const CLUSTER_NAMES = [
   'CacheConnectionError',
   'CacheError',
@@ -57,12 +57,12 @@ export const CLUSTER_NAMES = [
   'jsonCodec',
 ];
 
-/** What `tidecache/cluster/lite` exports. */
+/** The exports of `tidecache/cluster/lite`. */
 export const CLUSTER_LITE_NAMES = CLUSTER_NAMES.filter(
   (name) => !['CacheNode', 'CacheQuorumError', 'EvictionPolicy'].includes(name),
 );
 
-/** What `tidecache/http` exports. */
+/** The exports of `tidecache/http`. */
 export const HTTP_NAMES = [
   'CacheError',
   'CacheFirst',
@@ -81,7 +81,7 @@ export const HTTP_NAMES = [
   'route',
 ];
 
-/** What `tidecache/persist` exports. */
+/** The exports of `tidecache/persist`. */
 export const PERSIST_NAMES = [
   'CacheError',
   'CacheSerializationError',
@@ -92,42 +92,42 @@ export const PERSIST_NAMES = [
   'persistIn',
 ];
 
-/** What `tidecache/channel` exports. */
+/** The exports of `tidecache/channel`. */
 export const CHANNEL_NAMES = ['CacheError', 'broadcast', 'joinBy'];
 
-/** What `tidecache/metrics` exports. */
+/** The exports of `tidecache/metrics`. */
 export const METRICS_NAMES = ['instrument', 'metricsText', 'publish', 'whatIf'];
 
-/** What `tidecache/http/lite` exports. */
+/** The exports of `tidecache/http/lite`. */
 export const HTTP_LITE_NAMES = HTTP_NAMES.filter(
   (name) => !['CachePolicy', 'HttpSemantics', 'UndiciStore', 'init'].includes(name),
 );
 
-/** What `tidecache/register` exports. */
+/** The exports of `tidecache/register`. */
 export const REGISTER_NAMES = ['register', 'watchUpdates'];
 
-/** What `tidecache/vite` exports. */
+/** The exports of `tidecache/vite`. */
 export const VITE_NAMES = ['serviceWorker', 'writeServiceWorker'];
 
-/** What `tidecache/nats` exports. */
+/** The exports of `tidecache/nats`. */
 export const NATS_NAMES = ['natsEngine'];
 
-/** What `tidecache/redis` exports. */
+/** The exports of `tidecache/redis`. */
 export const REDIS_NAMES = ['redisEngine'];
 
-/** What `tidecache/redis-node` exports. */
+/** The exports of `tidecache/redis-node`. */
 export const REDIS_NODE_NAMES = ['redisNode'];
 
-/** What `tidecache/engine` exports. */
+/** The exports of `tidecache/engine`. */
 export const ENGINE_NAMES = ['checkDriver', 'customEngine'];
 
-/** What `tidecache/sqlite` exports. */
+/** The exports of `tidecache/sqlite`. */
 export const SQLITE_NAMES = ['sqliteEngine'];
 
-/** What `tidecache/postgres` exports. */
+/** The exports of `tidecache/postgres`. */
 export const POSTGRES_NAMES = ['postgresEngine'];
 
-/** Uses a little of everything and returns what came of it, as JSON can hold it. */
+/** Uses each main feature once, and returns the results as JSON-compatible data. */
 export async function contract(tidecache) {
   const { CacheError, EvictionPolicy, TTLCache, TTLLFUCache, TTLLRUCache } = tidecache;
   const clock = {
@@ -146,7 +146,7 @@ export async function contract(tidecache) {
       log.push(`${key} ${value} ${reason}`);
     },
   });
-  /** Loads, tags and namespaces; what came of them. */
+  /** Uses loaders, tags and namespaces, and returns the results. */
   async function loading() {
     const cache = new TTLCache({ clock, defaultTtl: 100, staleWhileRevalidate: 100 });
     const told = [];
@@ -183,7 +183,7 @@ export async function contract(tidecache) {
   const { hits, misses, evictions, expirations, items, hitRate, wasmBytes } = cache.getStats();
   result.stats = { hits, misses, evictions, expirations, items, hitRate, wasm: wasmBytes > 0 };
 
-  // A cache of each other policy, one of them large enough for wasm memory to grow on the way.
+  // An LFU and a FIFO cache. The second is large enough to make the wasm memory grow.
   const least = new TTLLFUCache({ maxSize: 2 });
   for (const key of ['x', 'y']) least.sync.set(key, key);
   least.sync.get('x');
@@ -242,7 +242,7 @@ export async function contract(tidecache) {
   return result;
 }
 
-/** What {@link contract} returns everywhere. */
+/** The expected result of {@link contract} in every runtime. */
 export const EXPECTED = {
   names: NAMES,
   values: [1, null, 'default', true, false, true, true],

@@ -1,9 +1,10 @@
 /**
- * Tests that are also the rows of docs/data/runtimes.csv, which docs/runtimes.md sums up.
+ * Keeps the runtime compatibility table in step with the tests. Each test is a row of
+ * docs/data/runtimes.csv, which docs/runtimes.md summarizes.
  *
- * Each test file owns the rows of one suite and compares them with what ran, so the documents
- * cannot say more than that. Versions are not compared: machines have other browsers. `BLESS=1`
- * writes the documents; two files may end at once, so a lock keeps their changes apart.
+ * Each test file owns the rows of one suite and compares them with the tests that ran, so the
+ * documents cannot claim more. Versions are not compared, since machines have different browsers.
+ * `BLESS=1` rewrites the documents, under a lock because two test files may finish concurrently.
  */
 import assert from 'node:assert/strict';
 import { closeSync, openSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
@@ -29,7 +30,7 @@ export function matrix(suite) {
   const rows = [];
   let open = 0;
   after(() => {
-    // A row that failed has said so, and one that did not run (--test-name-pattern) says nothing.
+    // Skip the comparison if a row has failed, or was filtered out by --test-name-pattern.
     if (open === 0) checkSuite(suite, rows);
   });
   return ({ runtime, version, by, name, isRepeat }, check) => {
@@ -43,7 +44,7 @@ export function matrix(suite) {
   };
 }
 
-/** Compares the rows of a suite with those that are listed, and the matrix with all of these. */
+/** Compares a suite's rows with the CSV file, and the page's matrix with that whole file. */
 export function checkSuite(suite, rows) {
   const listed = () => readData('runtimes').slice(1);
   const withoutVersion = (all) => all.map((row) => row.toSpliced(2, 1).join(' | ')).sort();
@@ -83,7 +84,7 @@ export function checkBlock(block, textOf) {
 
 /** Asserts that the two values of `pair()` are equal, or with `BLESS` calls `write`. */
 function keep(what, pair, write) {
-  // The documents are about our own build.
+  // The documents describe our own build, not another tarball.
   if (process.env.TIDECACHE_TARBALL !== undefined) return;
   if (process.env.BLESS !== undefined) return locked(write);
   const [listed, found] = pair();
@@ -111,7 +112,7 @@ function matrixOf(rows) {
 const plain = (text) => text.replaceAll('`', '');
 const dataFile = (name) => inRoot(`docs/data/${name}.csv`);
 
-/** No field has a quotation mark or a line end. */
+/** Parses a CSV file whose fields contain no quotation marks or line breaks. */
 function readData(name) {
   const lines = readFileSync(dataFile(name), 'utf8').trim().split('\n');
   const fieldsOf = (line) => [...`${line},`.matchAll(/(?:"([^"]*)"|([^,]*)),/g)];
@@ -123,7 +124,7 @@ function writeData(name, rows) {
   writeFileSync(dataFile(name), rows.map((row) => `${row.map(field).join()}\n`).join(''));
 }
 
-/** Runs `change` while no other process does. A lock that was left behind counts for nothing. */
+/** Runs `change` under a lock file. A lock that is older than ten seconds is removed as stale. */
 function locked(change) {
   const pause = new Int32Array(new SharedArrayBuffer(4));
   for (;;) {

@@ -1,11 +1,11 @@
 /**
- * What `tidecache/persist` and `tidecache/channel` do in every runtime, as `contract.mjs` is for the
- * caches: the function stands alone and goes into scripts as source text.
+ * The smoke test of `tidecache/persist` and `tidecache/channel` for every runtime. As in
+ * `contract.mjs`, the function is self-contained, since scripts include its source text.
  */
 
 /**
- * Keeps a cache's entries over its end, takes them over by hand, and joins three caches.
- * `keep(name)` returns what the option `persist` takes, `meet(options)` what `channel` does.
+ * Persists and reopens a cache, copies it with `dump` and `load`, and links three caches by a
+ * channel. `keep(name)` returns the option `persist`, and `meet(options)` the option `channel`.
  */
 export async function outlive({ TTLCache, dump, load }, keep, meet) {
   const result = {};
@@ -47,7 +47,7 @@ export async function outlive({ TTLCache, dump, load }, keep, meet) {
   return result;
 }
 
-/** What {@link outlive} returns everywhere. */
+/** The expected result of {@link outlive} in every runtime. */
 export const OUTLIVED = {
   kept: [true, ['kept'], 2],
   loaded: 2,
@@ -57,7 +57,9 @@ export const OUTLIVED = {
   warmed: 'newest',
 };
 
-/** Where there are files, where there is IndexedDB, and where a cache has nothing but its caller. */
+/**
+ * Source text of `keep` and `meet`: for files, for IndexedDB, and for runtimes that have neither.
+ */
 const IN_FILES = `(name) => file(name + '.cache', { loadTimeout: '1h' }),
   (options) => broadcast('outlive', options)`;
 const IN_DATABASES = `(name) => indexedDb(location.pathname + name, { loadTimeout: '1h' }),
@@ -95,12 +97,12 @@ const print = 'outcome.then((result) => console.log(JSON.stringify(result)));';
 export const fileScript = () =>
   `${byName}${outlive}\nconst outcome = ${call(IN_FILES)};\n${print}\n`;
 
-/** Returns a module for browsers, from the package below `folder` or else by name. */
+/** Returns a module for browsers. It imports the package from `folder`, or else by its name. */
 export const browserScript = ({ folder, after }) =>
   `${folder === undefined ? byName : byFile(folder)}${outlive}
 const outcome = ${call(IN_DATABASES)};\n${after}\n`;
 
-/** Returns a module that answers requests with the result, as workerd wants it. */
+/** Returns a module for workerd, whose `fetch` handler responds with the result. */
 export const workerScript = () => `${byName}${outlive}
 export default {
   async fetch() {

@@ -1,8 +1,8 @@
 /**
- * Throw-away projects below target/package-tests/ with the packed package in their node_modules.
+ * Temporary projects below target/package-tests/, with the packed package in their node_modules.
  *
- * Nothing here reads pkg/ or src/: what is tested is what users get. `TIDECACHE_TARBALL` names
- * another tarball than the one that `cargo xtask build` leaves.
+ * Nothing here reads pkg/ or src/, so the tests see exactly what users install. `TIDECACHE_TARBALL`
+ * selects another tarball than the one from `cargo xtask build`.
  */
 import { execFile } from 'node:child_process';
 import { createHash, randomUUID } from 'node:crypto';
@@ -19,23 +19,23 @@ export const tarball = path.resolve(
 
 const execute = promisify(execFile);
 
-/** At most so many characters of a failure are shown. */
+/** The maximum number of characters of a failed program's output that an error shows. */
 const SHOWN = 2000;
 
-/** Runs a program and returns what it wrote to its standard output; its failure is the error. */
+/** Runs a program, and resolves with its standard output. Rejects with its output if it fails. */
 export async function run(program, args, { cwd = root, env = {} } = {}) {
   const options = {
     cwd,
     env: { ...process.env, NO_COLOR: '1', ...env },
     maxBuffer: 2 ** 26,
   };
-  // The outer runner's channel is not for the programs it tests.
+  // Otherwise a child that uses `node:test` would report to this process's test runner.
   delete options.env.NODE_TEST_CONTEXT;
   try {
     return (await execute(program, args, options)).stdout;
   } catch (error) {
     const said = `${error.stdout ?? ''}${error.stderr ?? ''}`.trim() || error.message;
-    // A minified bundle quotes itself, all on one line: its end says what is wrong.
+    // Keep the end: Node prints a minified bundle's whole source line before the error message.
     const end = said.length > SHOWN ? `…${said.slice(-SHOWN)}` : said;
     throw new Error(`${program} ${args.join(' ')} failed (${error.code}):\n${end}`);
   }
@@ -108,7 +108,7 @@ export async function write(folder, files) {
   }
 }
 
-/** Makes the project `name` anew, holding `files` and the package; returns its folder. */
+/** Recreates the project `name` with `files` and the package, and returns its folder. */
 export async function makeProject(name, files = {}) {
   const folder = inRoot('target/package-tests', name);
   await rm(folder, { recursive: true, force: true });
@@ -118,7 +118,7 @@ export async function makeProject(name, files = {}) {
   return folder;
 }
 
-/** Returns what the last line of a program's output says in JSON. */
+/** Parses the last line of a program's output as JSON. */
 export function lastJson(text) {
   return JSON.parse(text.trimEnd().split('\n').at(-1));
 }

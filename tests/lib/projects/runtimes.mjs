@@ -1,4 +1,4 @@
-/** The runtimes that the package runs in, as npm installs them, and the versions they say they are. */
+/** The paths and versions of the runtimes that the tests use, which npm installs. */
 import { existsSync } from 'node:fs';
 import { createRequire } from 'node:module';
 
@@ -11,7 +11,7 @@ export const versionOf = (name) => require(inRoot('node_modules', name, 'package
 
 const bin = (name) => inRoot('node_modules', name);
 
-/** Node as this machine has it, then the lines that npm brings, on the platform it has them for. */
+/** The tests use the running Node, and on Linux x64 also Node 22 and 24 from npm. */
 const linux = process.platform === 'linux' && process.arch === 'x64';
 const lines = linux ? [bin('node-22/bin/node'), bin('node-24/bin/node')] : [];
 export const NODES = await Promise.all(
@@ -22,7 +22,7 @@ export const DENO = { program: bin('.bin/deno'), version: versionOf('deno') };
 export const BUN = { program: bin('.bin/bun'), version: versionOf('bun') };
 export const WORKERD = { program: bin('.bin/workerd'), version: versionOf('workerd') };
 
-/** Returns a Node's version without its v. */
+/** Returns the version of a Node binary, without the leading `v`. */
 async function ask(program) {
   if (!existsSync(program)) {
     throw new Error(`${program} is not there: npm ci --include=optional`);

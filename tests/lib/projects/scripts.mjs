@@ -1,10 +1,10 @@
-/** The contract as source text, in the form that each kind of scope wants. */
+/** Wraps the smoke test of contract.mjs in scripts: an ES module, CommonJS, or a workerd module. */
 import { contract, NAMES } from './contract.mjs';
 
 const list = NAMES.join(', ');
 const print = 'outcome.then((result) => console.log(JSON.stringify(result)));';
 
-/** With a `source`, an expression, the module is brought from there first, as slim wants it. */
+/** If the expression `source` is given, the script first calls `init(source)`, as slim requires. */
 const body = (source, after) => `${contract}
 const outcome = ${source === undefined ? '' : `init(${source}).then(() => `}contract({ ${list} })${
   source === undefined ? '' : ')'
@@ -13,17 +13,17 @@ ${after}
 `;
 
 /**
- * Returns a module that imports the package from `from` and runs the contract. `before` stands at
- * its beginning; `after` at its end, where `outcome` is a promise of the result.
+ * Returns an ES module that imports the package from `from` and runs the contract. It begins with
+ * `before` and ends with `after`, where `outcome` is a promise of the result.
  */
 export const moduleScript = ({ from = 'tidecache', before = '', source, after = print } = {}) =>
   `${before}import { ${list} } from '${from}';\n${body(source, after)}`;
 
-/** Returns the same in CommonJS. */
+/** Like {@link moduleScript}, but returns a CommonJS script. */
 export const commonScript = ({ from = 'tidecache', before = '', source, after = print } = {}) =>
   `${before}const { ${list} } = require('${from}');\n${body(source, after)}`;
 
-/** Returns a module whose default export answers requests with the result, as workerd wants it. */
+/** Returns a module for workerd, whose `fetch` handler responds with the result. */
 export const fetchScript = () => `import { ${list} } from 'tidecache';
 ${contract}
 export default {
@@ -33,7 +33,7 @@ export default {
 };
 `;
 
-/** Loads the package both ways and says whether they are one. */
+/** A script that checks whether `import` and `require` give the same instance of the package. */
 export const BOTH_WAYS = `
 import { createRequire } from 'node:module';
 import * as imported from 'tidecache';
@@ -47,5 +47,5 @@ cache.get(1).catch((error) => {
 });
 `;
 
-/** What {@link BOTH_WAYS} prints. */
+/** The expected output of {@link BOTH_WAYS}. */
 export const ONE = { sameClass: true, caught: true };

@@ -1,4 +1,4 @@
-/** Runs a worker in workerd by itself. */
+/** Runs a worker directly in workerd, without Miniflare. */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -9,10 +9,10 @@ import { letTimePass } from '../wait.mjs';
 import { write } from './project.mjs';
 import { WORKERD } from './runtimes.mjs';
 
-/** The day that a worker's behaviour is frozen at; from 2025-05-05 on it has WeakRef. */
+/** The default compatibility date. From 2025-05-05 on, workerd has `WeakRef`. */
 export const TODAY = '2026-01-01';
 
-/** Returns workerd's configuration of a worker: its files by the names that modules call them. */
+/** Returns workerd's configuration for a worker. `files` maps module names to file paths. */
 function configuration(files, { compatibility = TODAY, flags = [], origin }) {
   const modules = Object.entries(files).map(([name, file]) => {
     const kind = file.endsWith('.wasm') ? 'wasm' : 'esModule';
@@ -47,13 +47,13 @@ export async function askWorkerd(project, files, { requests = 1, ...settings } =
   const ended = once(server, 'close').then(([code]) => {
     throw new Error(`workerd ended (${code}): ${said.join('')}`);
   });
-  // It ends by being told to, once nobody waits for that any more.
+  // `finally` kills the server, and nothing awaits `ended` by then.
   ended.catch(() => undefined);
   try {
     const [line] = await Promise.race([once(createInterface(server.stdio[3]), 'line'), ended]);
     const answers = [];
     while (answers.length < requests) {
-      // Longer than a mayfly lives: workerd's clock is the machine's, whatever we fake here.
+      // Outlast the workers' 20 ms TTL in real time, since workerd's clock cannot be faked.
       if (answers.length > 0) await letTimePass(50);
       const answer = await fetch(`http://127.0.0.1:${JSON.parse(line).port}/`);
       const text = await answer.text();

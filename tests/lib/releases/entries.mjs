@@ -1,4 +1,4 @@
-/** What package.json says of a package: its entries, under which conditions, and what it needs. */
+/** Reads a package's entry points, export conditions and requirements from its package.json. */
 import { existsSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 
@@ -8,7 +8,7 @@ function manifestOf(folder) {
   return JSON.parse(readFileSync(path.join(folder, 'package.json'), 'utf8'));
 }
 
-/** Returns each way to a file of a package: an entry, the conditions, and what they lead to. */
+/** Flattens the `exports` of a package into a list of `{ entry, conditions, target }`. */
 export function placesOf(folder) {
   const walk = (entry, target, conditions) =>
     typeof target === 'string'
@@ -21,12 +21,12 @@ export function placesOf(folder) {
   );
 }
 
-/** Returns the places of declarations. */
+/** Like {@link placesOf}, but returns only the type declarations. */
 export function typesOf(folder) {
   return placesOf(folder).filter(({ target }) => isDeclaration(target));
 }
 
-/** Returns the file that a package has for an entry under these conditions, as Node finds it. */
+/** Resolves an entry point under these export conditions to a file, as Node does. */
 export function resolve(folder, { entry, conditions, target }) {
   const find = (from) => {
     if (from === undefined || typeof from === 'string') {
@@ -40,14 +40,14 @@ export function resolve(folder, { entry, conditions, target }) {
   return isThere && isDeclaration(file) === isDeclaration(target) ? file : undefined;
 }
 
-/** Returns the declarations of a file, or those of the file that it only passes on. */
+/** Returns the text of a declaration file, or of its target if it is only a re-export. */
 export function declarationsIn(file) {
   const text = readFileSync(file, 'utf8');
   const [, other] = /^export \* from '\.\/([\w-]+)\.cjs';\n$/.exec(text) ?? [];
   return other === undefined ? text : readFileSync(path.join(file, `../${other}.d.cts`), 'utf8');
 }
 
-/** Returns what cannot be imported any more: an entry under its conditions, or a name of it. */
+/** Returns a message for each entry point, condition or export that `was` has and `is` lacks. */
 export function missingPlaces(was, is) {
   const entries = new Set(placesOf(is).map(({ entry }) => entry));
   const sentences = placesOf(was).flatMap((place) => {
@@ -85,7 +85,7 @@ function exportsOf(folder, file) {
   );
 }
 
-/** Returns what programs have to bring that they did not: a newer Node, another package. */
+/** Returns a message for each new requirement, such as a newer Node or another peer dependency. */
 export function missingNeeds(was, is) {
   const [before, now] = [was, is].map(manifestOf);
   const fields = ['main', 'module', 'types'].filter((name) => before[name] && !now[name]);
@@ -107,7 +107,9 @@ export function missingNeeds(was, is) {
   ];
 }
 
-/** Whether a range of versions has all of another; alternatives are `^1.2`, `>=1.2` or the like. */
+/**
+ * Whether the semver `range` includes all of `other`. It supports forms like `^1.2` and `>=1.2`.
+ */
 function covers(range, other) {
   const alternatives = range.split('||').map((one) => one.trim());
   const lowest = (one) => one.replace(/^\D+/, '');

@@ -1,8 +1,8 @@
 /**
- * The packages that are compared: today's, and each that was released, as users install them.
+ * Installs the current package and each released one, for the compatibility tests.
  *
- * A tarball is unpacked once for each of its states, below target/released, so that a build beside
- * running tests does not change what they read.
+ * Each distinct tarball is unpacked once below target/released, so that a rebuild does not change
+ * what running tests read.
  */
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
@@ -14,7 +14,7 @@ import { fileURLToPath } from 'node:url';
 export const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '../../..');
 const released = path.join(root, 'tests/released');
 
-/** The folders of the releases, the oldest first. */
+/** The released versions, oldest first, from the folder names in tests/released. */
 export const VERSIONS = readdirSync(released)
   .filter((name) => existsSync(path.join(released, name, 'crate-api.txt')))
   .sort((a, b) => a.localeCompare(b, 'en', { numeric: true }));
@@ -59,7 +59,7 @@ function install(tarball) {
   try {
     renameSync(draft, folder);
   } catch {
-    // Another test file was faster; its copy is the same.
+    // Another test file has made an identical copy first.
     rmSync(draft, { recursive: true, force: true });
   }
   return folder;

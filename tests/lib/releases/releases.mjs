@@ -1,4 +1,4 @@
-/** The releases: the folders of `tests/released` that hold what each has stored. */
+/** Access to the released packages, and to the data in `tests/released` that each has stored. */
 import { cpSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import process from 'node:process';
@@ -8,7 +8,7 @@ import { packageFile } from '../package.mjs';
 import { longer } from '../random.mjs';
 import { packageOf, releasedProject, root, VERSIONS } from './packages.mjs';
 
-/** Their folders, the oldest first. */
+/** The released versions, which are also the folder names, oldest first. */
 export const RELEASES = VERSIONS;
 
 /** Returns a release and all later ones. docs/internals/stored-formats.md dates each format. */
@@ -22,7 +22,7 @@ export const ends = (releases) => longer([...new Set([releases[0], releases.at(-
 
 let scratches;
 
-/** Returns a folder that goes when the process ends. */
+/** Returns a new temporary folder, which is removed when the process exits. */
 export function scratch() {
   if (scratches === undefined) {
     mkdirSync(path.join(root, 'target/tmp'), { recursive: true });
@@ -32,7 +32,7 @@ export function scratch() {
   return mkdtempSync(`${scratches}/`);
 }
 
-/** Returns the path of a copy of something that a release has stored. */
+/** Copies a file or folder that a release has stored, and returns the path of the copy. */
 export function stored(release, name) {
   const copy = path.join(scratch(), name);
   cpSync(path.join(root, 'tests/released', release, 'data', name), copy, { recursive: true });

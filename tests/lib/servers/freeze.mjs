@@ -1,9 +1,11 @@
-/** Stops a program as a debugger or a full disk would. */
+/** Suspends a process, to simulate a server that hangs in a debugger or on a full disk. */
 import { readdir, readFile } from 'node:fs/promises';
 
 import { until } from '../wait.mjs';
 
-/** Sends SIGSTOP and waits until every thread stands still: on a busy machine that takes a moment. */
+/**
+ * Sends SIGSTOP and waits until every thread has stopped, which takes a while on a busy machine.
+ */
 export async function freeze(child) {
   child.kill('SIGSTOP');
   const threads = `/proc/${child.pid}/task`;

@@ -1,4 +1,4 @@
-/** A gateway in front of real servers, and a plain connection to it. */
+/** Starts `tidecache-node` as a gateway in front of real servers. */
 import { reservePorts } from '../ports.mjs';
 import { LONG_TIMEOUT_MS } from '../wait.mjs';
 import { Native } from './native.mjs';
@@ -16,6 +16,6 @@ export async function startGateway(engine, { prefix = 'tidecache:', flags = [], 
   });
 }
 
-/** Returns the addresses of servers as a gateway takes them. */
+/** Returns the engine URL of a gateway for servers on these local ports. */
 export const of = (scheme, ports) =>
   `${scheme}://${ports.map((port) => `127.0.0.1:${port}`).join(',')}`;

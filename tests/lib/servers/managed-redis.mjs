@@ -26,7 +26,7 @@ export class ManagedRedis {
     return this.#line.port;
   }
 
-  /** The network before the address. */
+  /** The TCP proxy that listens at the shared address. */
   get line() {
     return this.#line;
   }

@@ -1,4 +1,4 @@
-/** Builds, starts, queries and stops native servers. */
+/** Builds, starts, queries and stops `tidecache-node`, the native server. */
 import { execFileSync, spawn } from 'node:child_process';
 import net from 'node:net';
 import path from 'node:path';
@@ -10,7 +10,7 @@ import { until } from '../wait.mjs';
 
 export const root = fileURLToPath(new URL('../../..', import.meta.url));
 
-/** The program: `TIDECACHE_NODE`, or else built here. */
+/** The server's binary: `TIDECACHE_NODE`, or else built here. */
 export const program = process.env.TIDECACHE_NODE ?? build();
 
 function build() {
@@ -35,7 +35,7 @@ export class Native {
   constructor(child) {
     this.child = child;
     this.ended = new Promise((resolve) => {
-      // Not before the last line of its log is read.
+      // Unlike `exit`, `close` fires only after the whole log has been read.
       child.once('close', (code, signal) => {
         children.delete(child);
         resolve({ code, signal });

@@ -1,4 +1,4 @@
-/** Real NATS servers on loopback, each with JetStream in a folder of its own and a WebSocket. */
+/** Real NATS servers on loopback, each with its own JetStream folder and a WebSocket listener. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
@@ -12,11 +12,11 @@ import { LONG_TIMEOUT_MS, letTimePass, until } from '../wait.mjs';
 
 const root = fileURLToPath(new URL('../../..', import.meta.url));
 
-/** The program: `TIDECACHE_NATS_SERVER`, or what set-up brought. */
+/** The server's binary: `TIDECACHE_NATS_SERVER`, or the one that the set-up has installed. */
 const newProgram =
   process.env.TIDECACHE_NATS_SERVER ?? path.join(root, 'target/xtask/engines/nats/bin/nats-server');
 
-/** One that is too old. */
+/** The binary of a NATS version that is too old for the engine. */
 export const oldProgram = path.join(root, 'target/xtask/engines/nats-old/bin/nats-server');
 
 const children = new Set();
@@ -40,7 +40,7 @@ class Server {
     this.config = path.join(folder, `${name}.conf`);
   }
 
-  /** Starts the process; what it held before a stop is there again. */
+  /** Starts the process. After a restart it still has its stored data. */
   async start() {
     this.child = spawn(this.program, ['--config', this.config], {
       stdio: ['ignore', 'ignore', 'pipe'],
@@ -51,19 +51,19 @@ class Server {
     await once(this.child, 'spawn');
   }
 
-  /** Ends the process by a signal. */
+  /** Sends a signal, and waits until the process has exited. */
   async stop(signal = 'SIGKILL') {
     this.child.kill(signal);
     await this.ended;
   }
 
-  /** Waits until the server says that it is well. */
+  /** Waits until the server's health check passes. */
   async ready() {
     const { child } = this;
     const isWell = async () => {
       if (child.exitCode !== null) throw new Error(`${this.name} has ended`);
       const answer = await fetch(`http://127.0.0.1:${this.healthPort}/healthz`).catch(() => {});
-      // An election takes a second or more, and each question costs both sides.
+      // Poll slowly: an election takes a second or more, and each request costs both sides CPU.
       if (answer?.ok === false) await letTimePass(100);
       return answer?.ok;
     };
@@ -73,7 +73,7 @@ class Server {
   }
 }
 
-/** As many servers as are wanted, in one cluster if there are several. */
+/** One NATS server, or a cluster of several. */
 export class NatsServers {
   /**
    * Starts servers.
@@ -118,7 +118,7 @@ export class NatsServers {
     return all;
   }
 
-  /** The WebSocket address of each. */
+  /** The WebSocket URL of each server. */
   get urls() {
     return this.servers.map(({ url }) => url);
   }

@@ -1,11 +1,11 @@
-/** An origin on the loopback that answers as a test says, and remembers what it was asked. */
+/** An HTTP origin on loopback that records its requests. The test provides the handler. */
 import { createServer } from 'node:http';
 
 import { reservePorts } from '../ports.mjs';
 
 /**
- * Starts it; `answer(request, response, url)` answers. `asked` has every request as
- * `METHOD /path`, `requests` their heads.
+ * Starts an origin with the handler `answer(request, response, url)`. In the result, `asked` lists
+ * each request as `METHOD /path`, and `requests` has the request objects.
  */
 export async function startOrigin(t, answer) {
   const asked = [];
@@ -25,7 +25,9 @@ export async function startOrigin(t, answer) {
   return { url: `http://127.0.0.1:${port}`, asked, requests, stop };
 }
 
-/** Answers with a head and a body; without a Date, for the caches have clocks of their own. */
+/**
+ * Sends a response. It has no `Date` header, because the caches under test use their own clocks.
+ */
 export function reply(response, headers = {}, body = 'body', status = 200) {
   response.sendDate = false;
   response.writeHead(status, headers);

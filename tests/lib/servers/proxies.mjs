@@ -81,7 +81,7 @@ export async function startHaproxy(t, servers) {
   return start(t, ['haproxy', '-db', '-f', 'config'], `${config.trimEnd()}\n`, port);
 }
 
-/** Starts twemproxy before the port of a Redis server; resolves with its own. */
+/** Starts twemproxy in front of the Redis server on port `to`, and resolves with its own port. */
 export async function startTwemproxy(t, to) {
   const [port, stats] = await reservePorts(2);
   const lines = [`listen: 127.0.0.1:${port}`, 'redis: true', 'servers:', ` - 127.0.0.1:${to}:1`];

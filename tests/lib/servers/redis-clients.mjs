@@ -1,4 +1,4 @@
-/** The three libraries, each making a client as its users do. */
+/** Creates clients of node-redis, ioredis and iovalkey in the way that applications do. */
 import IoRedis from 'ioredis';
 import IoValkey from 'iovalkey';
 import { createClient, createCluster, createSentinel } from 'redis';
@@ -7,7 +7,7 @@ const host = '127.0.0.1';
 const retryStrategy = () => 50;
 const socket = { reconnectStrategy: () => 50 };
 
-/** What ends a client of ioredis, which else tries for ever. */
+/** Pairs an ioredis client with a function that closes it. Otherwise it would reconnect forever. */
 const ofIoredis = (client) => ({ client, end: () => client.disconnect() });
 const ofNodeRedis = (client) => ({
   client,
@@ -64,7 +64,7 @@ function nodeRedis(port, { socket: own, ...others }) {
     : (plain ??= createClient()).duplicate(all);
 }
 
-/** By name: clients of one server, of a cluster, of Sentinel. */
+/** For each library, factories of clients for a single server, a Cluster and Sentinel. */
 export const LIBRARIES = {
   'node-redis': {
     single: (port, options = {}) => ofNodeRedis(nodeRedis(port, options)),

@@ -15,13 +15,13 @@ import { ENDLESS_TIMEOUT_MS, until } from '../wait.mjs';
 const root = fileURLToPath(new URL('../../..', import.meta.url));
 const engines = path.join(root, 'target/xtask/engines');
 
-/** The programs: by environment, or what set-up brought. */
+/** The servers' binaries: from the environment, or else those that the set-up has installed. */
 export const PROGRAMS = {
   redis: process.env.TIDECACHE_REDIS_SERVER ?? 'redis-server',
   valkey: process.env.TIDECACHE_VALKEY_SERVER ?? path.join(engines, 'valkey/bin/valkey-server'),
 };
 
-/** How long a member of a cluster may be silent. Twice in this time each hears from each. */
+/** Redis Cluster's `cluster-node-timeout`. All members ping each other twice in this time. */
 const NODE_TIMEOUT_MS = 2000;
 
 const run = promisify(execFile);
@@ -69,7 +69,7 @@ class Server {
     await until(`${this.program} listens at ${this.port}`, isReady);
   }
 
-  /** Resolves when the reply to a line of words, in RESP, passes `test`. Starts no process. */
+  /** Repeats an inline command until its raw RESP reply passes `test`. It starts no process. */
   async says(line, test) {
     await until(`${this.port} has the reply to ${line} that is wanted`, async () => {
       const socket = net.connect(this.port, '127.0.0.1').setEncoding('utf8');
@@ -88,14 +88,14 @@ class Server {
     await this.ended;
   }
 
-  /** Asks over redis-cli, which is none of the clients under test. */
+  /** Runs a command with redis-cli, which is independent of the clients under test. */
   async ask(...words) {
     const { stdout } = await run('redis-cli', ['-p', String(this.port), ...words]);
     return stdout.trim();
   }
 }
 
-/** Servers with a folder of their own. */
+/** A group of servers that share a temporary folder. */
 export class RedisServers {
   servers = [];
 
@@ -127,7 +127,7 @@ export class RedisServers {
       'cluster-enabled yes',
       `cluster-config-file ${ports[at]}.nodes`,
       `cluster-node-timeout ${NODE_TIMEOUT_MS}`,
-      // Slots without a master are no reason for the others not to answer.
+      // Keep serving the other slots while some have no master.
       'cluster-require-full-coverage no',
     ];
     const all = await RedisServers.#of(
@@ -141,7 +141,7 @@ export class RedisServers {
     ]);
     const isWhole = (nodes) => nodes.match(/[ ,]slave /g)?.length === 3;
     for (const server of all.servers) {
-      // A replica that has not what its master has could not follow it.
+      // A replica cannot take over from its master until it has synchronized.
       await server.says('INFO replication', (text) => /link_status:up|state=online/.test(text));
       await server.says('CLUSTER INFO', (text) => text.includes('cluster_state:ok'));
       await server.says('CLUSTER NODES', isWhole);
@@ -150,7 +150,7 @@ export class RedisServers {
     return all;
   }
 
-  /** Ends the first server of a cluster by kill -9. Only from now on is a silent one replaced. */
+  /** Kills the first server of a cluster with SIGKILL. Until this call, failover is turned off. */
   async killMaster() {
     await this.#setNodeTimeout(NODE_TIMEOUT_MS);
     await this.servers[0].stop('SIGKILL');
@@ -188,7 +188,7 @@ export class RedisServers {
     return all;
   }
 
-  /** Starts a master, its replica and three sentinels of the name `main`. */
+  /** Starts a master named `main`, its replica and three sentinels. */
   static async sentinel(program) {
     const watch = (ports) => [
       `sentinel monitor main 127.0.0.1 ${ports[0]} 2`,
@@ -202,7 +202,7 @@ export class RedisServers {
       watch,
       watch,
     ]);
-    // The sentinels know each other and the replica.
+    // Wait until the sentinels have discovered each other and the replica.
     for (const sentinel of all.servers.slice(2)) {
       await sentinel.says('INFO sentinel', (text) => text.includes('slaves=1,sentinels=3'));
     }

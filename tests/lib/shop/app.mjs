@@ -73,7 +73,7 @@ async function openOurs(client, hasMemory) {
     remove: (key, tag) => Promise.all([rows.delete(key), rows.invalidateTags(tag)]),
     ...(cachesRoutes && {
       route: (tags) => routeCache(cache.namespace('pages'), { tags, ttl: TTL }),
-      // An old copy would stay in the page.
+      // An outdated near copy would end up in the cached page.
       loadForPage: (key, loader, tags) =>
         rows.getOrSet(key, loader, { tags, consistency: 'quorum' }),
     }),

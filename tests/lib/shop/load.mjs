@@ -98,7 +98,7 @@ export async function warmUp(shop, count) {
     while (left-- > 0) await shop.visit();
   };
   await Promise.all(Array.from({ length: WARM_TASKS }, task));
-  // They would slow this process's garbage collection down, and so show in the latencies.
+  // The recorded answers would slow down garbage collection, and so distort the latencies.
   shop.answers.length = 0;
 }
 

@@ -1,7 +1,7 @@
-/** Whether something is on its way between the TCP sockets of this process. */
+/** Detects data in flight between the TCP sockets of this process, for virtual time. */
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 
-/** The connections that are made from now on. Both of their ends must be in this process. */
+/** Tracks the connections that are opened from now on. Both ends must be in this process. */
 export class Sockets {
   #connecting = new Set();
   /** `{ client, server }` by the two ports. */
@@ -34,7 +34,7 @@ export class Sockets {
     return this.#connecting.size > 0 || [...this.#pairs.values()].some(isBusy);
   }
 
-  /** A number that changes when something has arrived. */
+  /** A number that changes whenever a socket connects, reads or closes. */
   get progress() {
     const ends = [...this.#pairs.values()].flatMap(Object.values);
     return ends.reduce((sum, { bytesRead, destroyed }) => sum + bytesRead + 1 + destroyed, 0);
@@ -47,13 +47,13 @@ export class Sockets {
   #pair(...ports) {
     const key = String(ports);
     const known = this.#pairs.get(key);
-    // The system may give the port of a connection that is over to another one.
+    // The operating system may reuse the port of a closed connection.
     if (known === undefined || (known.client && known.server)) this.#pairs.set(key, {});
     return this.#pairs.get(key);
   }
 }
 
-/** Whether `to` reads, and has not got all that `from` has written, or its end. */
+/** Whether `to` is reading, and has yet to receive some bytes or the FIN of `from`. */
 function isAwaited(from, to) {
   const isReading = !to.destroyed && !to._readableState.ended && to._handle.reading;
   return isReading && (to.bytesRead < from.bytesWritten || from.destroyed || from.writableEnded);

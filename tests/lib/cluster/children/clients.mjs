@@ -1,4 +1,4 @@
-/** Several clients in a process of their own: they use the cluster until told to stop. */
+/** A child process with several clients, which use the cluster until the parent sends `stop`. */
 import process from 'node:process';
 import { writeFileSync } from 'node:fs';
 
@@ -10,10 +10,10 @@ import { Talker } from '../talker.mjs';
 const { DistributedCache } = await load('tidecache/cluster');
 
 let [plan, talkers, running] = [];
-/** Gives up the connections of the libraries. */
+/** Functions that close the Redis clients. */
 const ends = [];
 
-/** Resolves with what makes a node of an address: a server of Redis is reached by a library. */
+/** Resolves with a function that maps an address to a node, using `redisNode` for Redis servers. */
 async function opener() {
   if (plan.nodes.every(({ redis }) => redis === undefined)) return (node) => node;
   const { redisNode } = await load('tidecache/redis-node');
@@ -38,7 +38,7 @@ async function begin(next) {
   running = Promise.all(talkers.map((talker) => talker.run()));
 }
 
-/** Resolves when `share` of the clients have made `count` more operations; none makes more. */
+/** Resolves when a `share` of the clients have made `count` more operations. None makes more. */
 function calls({ count, share }) {
   let left = Math.ceil(share * talkers.length);
   let resume;
@@ -47,7 +47,7 @@ function calls({ count, share }) {
   return done;
 }
 
-/** Resolves when each client has a link to each node that answers. */
+/** Resolves when every client reports all nodes as `up`. */
 async function linked() {
   const isUp = ({ state }) => state === 'up';
   await until('all links are up', () => talkers.every(({ cache }) => cache.nodes.every(isUp)));

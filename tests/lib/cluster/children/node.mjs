@@ -1,4 +1,4 @@
-/** A node in a process of its own: says where it listens, and ends with who started it. */
+/** A child process with a `CacheNode`. It sends its address to its parent, and exits with it. */
 import process from 'node:process';
 
 import { load } from '../../package.mjs';
@@ -7,7 +7,7 @@ const { CacheNode } = await load('tidecache/cluster');
 
 let node;
 
-/** Starts a node, in the place of the one before. */
+/** Starts a node, which replaces the previous one. */
 async function begin({ port, ...options }) {
   await node?.[Symbol.asyncDispose]();
   node = new CacheNode(options);

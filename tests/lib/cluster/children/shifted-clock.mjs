@@ -1,4 +1,4 @@
-/** Before anything else is loaded: a wall clock that is off by as much as `CLOCK_SHIFT_MS` says. */
+/** Shifts `Date` by `CLOCK_SHIFT_MS`. It must be loaded before any other module. */
 import process from 'node:process';
 
 const shift = Number(process.env.CLOCK_SHIFT_MS);

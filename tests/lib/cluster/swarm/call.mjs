@@ -174,7 +174,7 @@ export class Call {
 
   async expire() {
     const wasFresh = await this.#remove(this.cache.expire(this.key, this.options));
-    // It is also true if it has removed the result of a cached function.
+    // `expire` also returns true if it has removed the result of a cached function.
     const isOfKey = !wasFresh || this.oracle.subjects.length === 1;
     if (isOfKey) this.oracle.checkPresence(this.key, wasFresh);
   }

@@ -1,4 +1,4 @@
-/** What one call of a plan may return, and what it adds to the history. */
+/** Checks the result of one call of a plan against the history, and records its changes. */
 import { isDeepStrictEqual } from 'node:util';
 
 import { HOUR, LOADS } from './plan.mjs';
