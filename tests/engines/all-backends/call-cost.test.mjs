@@ -1,4 +1,4 @@
-/** What calls on an engine share to be cheap, and that an application notices none of it. */
+/** Engine calls reuse timers and signals to be cheap. An application must not notice that. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { getEventListeners, once } from 'node:events';

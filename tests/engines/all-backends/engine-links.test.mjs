@@ -1,4 +1,4 @@
-/** The links of `redisEngine` and `natsEngine` when they go silent, or get more calls than fit. */
+/** `redisEngine` and `natsEngine` with unresponsive connections, and with bursts of calls. */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { after, before, describe, test } from 'node:test';
@@ -25,13 +25,13 @@ before(async () => {
     RedisServers.sentinel(PROGRAMS.redis),
     NatsServers.start(),
   ]);
-  // No failover on a busy machine.
+  // Keep the sentinels from starting a failover on a busy machine.
   const patience = ['main', 'down-after-milliseconds', `${ENDLESS_TIMEOUT_MS}`];
   for (const one of watched.servers.slice(2)) await one.ask('SENTINEL', 'SET', ...patience);
 });
 after(() => Promise.all([redis, cluster, watched, nats].map((servers) => servers.stop())));
 
-/** Resolves with a proxy before a port. `sent` is all that clients have sent through it. */
+/** Resolves with a proxy in front of a port. `sent` is all that clients have sent through it. */
 async function recordingProxy(t, port) {
   const proxy = await TcpProxy.forTest(t, port);
   proxy.forwardsClose = false;
@@ -45,7 +45,7 @@ async function recordingProxy(t, port) {
 
 let places = 0;
 const clients = new WeakMap();
-/** Returns a cache on a client of Redis; both end with the test. */
+/** Returns a cache on a Redis client. Both are closed when the test ends. */
 function onRedis(t, { client, end = () => client.destroy() }) {
   const cache = newCache({ engine: redisEngine({ client, prefix: `${places++}:` }) });
   t.after(() => cache.close().then(end));
@@ -53,11 +53,13 @@ function onRedis(t, { client, end = () => client.destroy() }) {
   return cache;
 }
 
-/** Returns what has a library reach servers through lines. */
+/** Returns the address map that makes a Redis client reach `ports` through the proxies `lines`. */
 const mapOf = (ports, lines) =>
   Object.fromEntries(ports.map((to, at) => [`${host}:${to}`, { host, port: lines[at].port }]));
 
-/** By name: the ports of the servers, and what opens a cache on lines to them. */
+/**
+ * For each kind of connection: its servers' ports, and a function that opens a cache via proxies.
+ */
 const LINKS = {
   NATS: [
     () => [nats.servers[0].webPort],
@@ -164,11 +166,11 @@ test('a burst is sent at once; calls that find no room wait in their order', asy
 test('an answer counts that has arrived while the event loop was blocked', async (t) => {
   const cache = onRedis(t, LIBRARIES.ioredis.single(redis.port));
   await cache.set('k', 1);
-  // Timers are the next thing that the loop turns to.
+  // After this, the event loop runs its timers before it reads any socket.
   await new Promise(setImmediate);
   const reading = cache.get('k', undefined, BRIEF);
   await Promise.resolve();
-  // The server answers the read first, and this takes twice its timeout.
+  // Block the event loop for twice the read's timeout. The server answers the read first.
   execFileSync('redis-cli', ['-p', `${redis.port}`, 'BLPOP', 'none', '0.4']);
   assert.equal(await reading, 1);
 });

@@ -1,4 +1,4 @@
-/** The examples on engines to their end, and their pages in Chromium beside the programs. */
+/** Runs the NATS and Valkey examples, with their pages in Chromium alongside their programs. */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import dgram from 'node:dgram';
@@ -24,17 +24,17 @@ for (const name of longer(['nats'], ['nats', 'valkey-cluster'])) {
   });
 }
 
-/** Starts an example. A wait for it that fails shows what it has printed. */
+/** Starts an example. If waiting for it fails, the error includes its output. */
 function start(t, name, env = {}) {
   const child = spawn(process.execPath, [inRoot(`examples/${name}/main.mjs`)], {
     env: { ...process.env, ...env },
     stdio: ['ignore', 'pipe', 'pipe'],
   });
   let isClosed = false;
-  // Not before the processes that share its output have ended, too.
+  // `close` fires only when the processes that share its output have exited too.
   child.once('close', () => (isClosed = true));
   t.after(() => {
-    // While it serves its page, this signal makes it end its servers.
+    // While the example serves its page, SIGTERM makes it stop its servers.
     child.kill('SIGTERM');
     for (const handle of [child, child.stdout, child.stderr]) handle.unref();
   });
@@ -61,7 +61,7 @@ function start(t, name, env = {}) {
   return example;
 }
 
-/** Asserts that `reservePorts` in another process would pass this port by. */
+/** Asserts that a port is reserved, so that `reservePorts` in another process would skip it. */
 async function assertReserved(port) {
   const socket = dgram.createSocket('udp4').bind(Number(port), '127.0.0.1');
   socket.unref();

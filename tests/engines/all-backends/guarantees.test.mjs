@@ -1,6 +1,7 @@
 /**
- * What `DistributedCache` guarantees on every backend (docs/distributed/overview.md), and on
- * every engine. Each rule runs on all backends. tests/cluster/client/guarantees.rs has the rules for the Rust client.
+ * The guarantees of `DistributedCache` on every backend (docs/distributed/overview.md), and on
+ * every engine. Each rule runs on all backends. tests/cluster/client/guarantees.rs has the rules
+ * for the Rust client.
  */
 import assert from 'node:assert/strict';
 import process from 'node:process';
@@ -22,11 +23,11 @@ after(stopServers);
 const ENGINES = BACKENDS.filter(({ isEngine }) => isEngine);
 
 /**
- * Runs `check` for each backend, on a place of its own. It gets the traits of the backend, `open`,
- * which returns a client, and `caches`, which resolves with several that are connected.
+ * Runs `check` for each backend, with empty storage. It gets the backend's traits, `open`, which
+ * returns a client, and `caches`, which resolves with several connected clients.
  */
 function rule(sentence, check, backends = BACKENDS, concurrency = 4) {
-  // All at once would keep this process busy for longer than a lease lasts.
+  // Running all backends concurrently would keep this process busy for longer than a lease.
   describe(sentence, { concurrency }, () => {
     for (const backend of backends) {
       test(backend.name, async (t) => check({ t, ...backend, ...(await newPlace(t, backend)) }));
@@ -49,7 +50,9 @@ async function newPlace(t, backend) {
   return { ports: place.ports, open, caches };
 }
 
-/** Lets more time pass than the clocks of two clients of nodes may differ: their versions decide. */
+/**
+ * On nodes, timestamps order the writes, so wait for longer than two clients' clocks may differ.
+ */
 async function outlastClocks(isEngine) {
   if (!isEngine) await letTimePass(600);
 }
@@ -59,7 +62,7 @@ const watching = (cache, work) => watchingPauses(() => cache.has('pause'), work)
 
 const HOUR_MS = 3_600_000;
 
-/** Numbers by chance that a seed repeats. */
+/** Returns a seeded generator of random integers below a limit. */
 function randomBy(seed) {
   let state = seed >>> 0;
   return (below) => {
@@ -81,7 +84,7 @@ const VALUES = [
   '',
 ];
 
-/** The naive model: what is held, and nothing else. */
+/** The reference model: a plain map of the entries. */
 class Model {
   held = new Map();
 
@@ -94,7 +97,7 @@ class Model {
   }
 }
 
-/** One random operation on the cache and the model, and what both say. */
+/** Runs one random operation on the cache and on the model, and compares their results. */
 async function step(cache, model, random, isEngine) {
   const key = `k${random(8)}`;
   const value = VALUES[random(VALUES.length)];
@@ -108,7 +111,7 @@ async function step(cache, model, random, isEngine) {
     assert.equal(await cache.has(key), model.held.has(key));
   } else if (chance < 68) {
     const [wasRemoved, wasHeld] = [await cache.delete(key), model.apply('delete', key)];
-    // A node that is behind may remove what the others have removed before.
+    // On nodes, `delete` may also return true because a lagging replica still had the key.
     if (isEngine || wasHeld) assert.equal(wasRemoved, wasHeld);
   } else if (chance < 76 && isEngine) {
     assert.equal(await cache.set(key, value, { ifAbsent: true }), !model.apply('add', key, value));
@@ -143,7 +146,7 @@ rule(
   async ({ t, name, isEngine, caches }) => {
     const seed = Number(process.env.SEED ?? 1);
     t.diagnostic(`SEED=${seed}`);
-    // Each engine and library has operations of its own.
+    // Mix the backend's name into the seed, so that each gets different operations.
     const random = randomBy(Buffer.from(name).reduce((sum, byte) => (31 * sum + byte) >>> 0, seed));
     const [one, two] = await caches(2);
     const model = new Model();
@@ -156,7 +159,7 @@ rule(
   },
 );
 
-/** Waits until a key has expired for all of `caches`. On NATS each has its own idea of the time. */
+/** Waits until a key has expired for all of `caches`. On NATS each estimates the server's clock. */
 async function untilExpired(key, caches) {
   for (const cache of caches) {
     await until('it has expired', async () => (await cache.get(key)) === undefined);
@@ -170,7 +173,7 @@ rule('an entry has a TTL, which touch extends', async ({ isEngine, minTtlMs, cac
   const entry = await cache.getEntry('k');
   assert.deepEqual(entry.value, { v: 1 });
   if (isEngine) assert.ok(entry.createdAt >= before && entry.createdAt <= Date.now());
-  // What a client knows of a server's clock is a round trip off at most.
+  // A client's estimate of the server's clock is off by at most a round trip.
   const slackMs = 2 * (Date.now() - before) + 500;
   assert.ok(Math.abs(entry.expiresAt - before - HOUR_MS) < slackMs, `${entry.expiresAt - before}`);
   await cache.set('touched', 1, '10m');
@@ -375,7 +378,7 @@ rule(
     await cutOff.set('k', 'first');
     lines.forEach((line) => line.reset());
     const soon = { timeout: 100 };
-    // By then the client has noticed the loss.
+    // After this read has failed, the client knows that its connection is lost.
     await assert.rejects(cutOff.get('k', undefined, soon));
     await assert.rejects(cutOff.set('k', 'rejected', soon));
     await assert.rejects(cutOff.delete('k', soon));
@@ -412,13 +415,13 @@ rule(
     const [one, two] = [open({ near }), open()];
     await connected(two);
     await connected(one);
-    // A decoder of UTF-8 drops this first character unless it is told not to.
+    // A UTF-8 decoder drops a leading byte order mark by default.
     const key = '\ufeffk';
     const read = async () => (await one.get(key, undefined, { consistency: 'one' }))?.id;
     const sees = (wanted) => until(`it reads ${wanted}`, async () => (await read()) === wanted);
     await two.set(key, { id: 1 });
     await sees(1);
-    // The change that was just told may have voided the first copy.
+    // The invalidation message for that write may have dropped the first near copy.
     await until('a copy answers', async () => {
       const hits = one.getStats().nearHits;
       assert.equal(await read(), 1);
@@ -528,7 +531,7 @@ rule(
 
 /** Resolves when waiting clients have made an attempt, and have read the notes of the key. */
 async function letOthersWait(others) {
-  // No pause between two attempts is longer.
+  // This is the longest pause between two attempts.
   await letTimePass(400);
   for (const key of ['k', 'its note']) await letOthersAsk(others, key);
 }

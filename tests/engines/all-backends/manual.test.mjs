@@ -1,4 +1,4 @@
-/** The examples of the manual that need servers, each with real ones on this machine. */
+/** Runs the manual's examples that need servers, against real local servers. */
 import assert from 'node:assert/strict';
 import path from 'node:path';
 import process from 'node:process';
@@ -122,7 +122,7 @@ test("the production guide's application loads a user through three of its nodes
   const code = [
     ...[a, b, c].map((port) => `import './node-${port}.mjs';`),
     replaced(patient(app.code), 'wss://${id}.cache.internal:7070', local),
-    // The nodes would go on listening.
+    // Otherwise the listening nodes would keep the process alive.
     `process.stdout.write('', () => process.exit());`,
   ].join('\n');
   const env = { ADDRESS: '127.0.0.1', CACHE_TOKEN: TOKEN };

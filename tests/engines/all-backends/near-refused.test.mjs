@@ -15,7 +15,7 @@ import { newCache } from '../lib/caches.mjs';
 
 const ONE = { consistency: 'one' };
 
-/** The clock by which a client pauses runs ahead by `skipped`. */
+/** Moves `performance.now()` ahead, so that the test can skip a client's pauses between retries. */
 let skipped = 0;
 const realNow = performance.now.bind(performance);
 performance.now = () => realNow() + skipped;
@@ -77,7 +77,7 @@ for (const library of ['node-redis', 'ioredis']) {
     skipped += 30_000;
     await untilCopied(read);
 
-    // The right is taken away while the cache runs.
+    // Revoke the permission while the cache is running.
     await allow('-');
     await server.ask('CLIENT', 'KILL', 'TYPE', 'pubsub');
     await until('it has asked again', async () => (await attempts()) > before);

@@ -161,7 +161,7 @@ class Call {
     this.history.count('calls');
   }
 
-  /** Has some client change a key during its load, and this one ask again. Chance rarely does. */
+  /** Has a client change a key during its load, and reads it again. Random calls rarely do that. */
   async #disturb(key) {
     const { world, random, space } = this;
     const given = { space, key, tag: this.added[0] ?? this.tags[0] };
@@ -304,7 +304,7 @@ const WEIGHTS = {
 };
 const METHODS = Object.entries(WEIGHTS).flatMap(([name, weight]) => Array(weight).fill(name));
 
-/** Resolves with `portOf` for lines that now and then hold bytes back. */
+/** Resolves with a `portOf` for proxies that sometimes delay bytes. */
 async function slowLines(t, ports, random) {
   const lines = await Promise.all(ports.map((port) => TcpProxy.forTest(t, port)));
   for (const line of lines) {

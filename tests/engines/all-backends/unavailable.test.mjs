@@ -78,7 +78,7 @@ const FAULTS = {
 for (const [name, fault] of Object.entries(FAULTS)) {
   describe(`no call fails while links are ${name}, and removals follow`, { concurrency: 4 }, () => {
     const backends = longer(KINDS, [...new Set([...KINDS, ...BACKENDS])]);
-    // `redisNode` does not replace a silent connection, and a line never mends one.
+    // `redisNode` does not replace an unresponsive connection, and the proxy never restores one.
     const recovers = (backend) => name !== 'silent' || backend.name !== 'Redis servers as nodes';
     for (const backend of backends.filter(recovers)) {
       test(backend.name, async (t) => {
@@ -111,7 +111,7 @@ async function startRedis(t, library, lines) {
   return { server: servers.servers[0], open };
 }
 
-/** Resolves when all kinds of calls reject, and checks that they owe nothing. */
+/** Resolves when all kinds of calls reject, and checks that they leave no pending delete. */
 async function assertRefused(cache, words) {
   const isRefused = (error) => words.test(error.message);
   await until('it is refused', () => cache.get('k').then(() => false, isRefused));
@@ -290,7 +290,7 @@ test('a wrong token of nodes, a gateway or NATS is not hidden', async (t) => {
       // Such a call times out in the pause before the next attempt to connect.
       await assert.rejects(cache.get('k', 0, { timeout: 1 }), /token/);
     }
-    // A single load has always been able to ask for that.
+    // With `'load'` as an option of the call itself, `getOrSet` still runs its loader.
     assert.equal(await plain.getOrSet('k', () => 1, { whenUnavailable: 'load' }), 1);
   }
 });

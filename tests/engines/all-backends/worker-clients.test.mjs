@@ -25,7 +25,9 @@ import { newCache } from '../lib/caches.mjs';
 const PLACE = 'distributed/edge-and-serverless.md#Connect to Redis or PostgreSQL';
 const [{ code: recipe }] = await unrunExamples(PLACE);
 
-/** By this day workerd has all modules of Node that the clients import. Wrangler has polyfills. */
+/**
+ * From this date on, workerd has all Node modules that the clients import. Wrangler has polyfills.
+ */
 const COMPATIBILITY_DATE = '2026-07-01';
 const CROWD = 4;
 
@@ -153,7 +155,7 @@ async function checkRefresh(worker, inNode) {
   assert.equal(await inNode.get('tides'), 'flood', 'the refresh is stored');
 }
 
-/** Checks the worker beside a cache in Node on `engine`. */
+/** Checks the worker together with a cache in Node that uses `engine`. */
 async function check(worker, engine) {
   const inNode = newCache({ engine });
   try {

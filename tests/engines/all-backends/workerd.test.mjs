@@ -1,4 +1,4 @@
-/** One cache for all requests of a worker at the edge, whose sockets end with their requests. */
+/** One `DistributedCache` for all requests in workerd, where a socket ends with its request. */
 import assert from 'node:assert/strict';
 import path from 'node:path';
 import { test } from 'node:test';
@@ -14,7 +14,7 @@ import { PROGRAMS, RedisServers } from '../../lib/servers/redis-servers.mjs';
 import { LONG_TIMEOUT_MS, until } from '../../lib/wait.mjs';
 
 const REQUESTS = 6;
-/** How many requests run at once, and how often. */
+/** The number of concurrent requests in a burst, and the number of bursts. */
 const [CROWD, CROWDS] = [24, 3];
 
 /**
@@ -54,8 +54,8 @@ export default {
 `;
 
 /**
- * Runs a worker with these options and resolves with what it answers: request by request, then many
- * at once.
+ * Runs a worker with these options, and resolves with its responses: first to sequential requests,
+ * then to concurrent ones.
  */
 async function ask(name, options, entry = 'tidecache/cluster') {
   const project = await makeProject(`workerd-${name}`, { 'app.js': worker(options, entry) });

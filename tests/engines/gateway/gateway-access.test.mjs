@@ -1,4 +1,4 @@
-/** The gateway to a real Redis server: who may do what, what is too much, and an engine that ends. */
+/** A gateway to a real Redis: tokens, size limits, the HTTP API, and outages of the engine. */
 import assert from 'node:assert/strict';
 import { mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -86,7 +86,7 @@ test('values are limited to 1 MiB with their header, for commands and HTTP', asy
   assert.equal(word(await one(client, 'TC.FETCH', 'long', 'long')), 'ERR');
   assert.equal((await one(client, 'MGET', 'long', 'long')).length, 2);
   assert.equal(word(await one(client, 'MGET', ...Array(17).fill('long'))), 'ERR');
-  // With the header it would be longer than any client reads.
+  // With its 20-byte header, this value would exceed the limit of every client.
   assert.equal(word(await one(client, 'SET', 'longer', 'x'.repeat((1 << 20) - 19))), 'ERR');
   assert.equal(await one(client, 'SET', 'whole', 'x'.repeat((1 << 20) - 20)), 'OK');
   const put = async (length) =>

@@ -1,6 +1,6 @@
 /**
- * The gateway to one real Redis server: its commands over WebSocket, with whom it shares values,
- * who may do what, and what is said while the server is away.
+ * A gateway to one real Redis: its commands over WebSocket, their order, and the values that it
+ * shares with direct clients.
  */
 import assert from 'node:assert/strict';
 import { execFileSync, spawnSync } from 'node:child_process';
@@ -22,7 +22,7 @@ before(async () => {
 });
 after(() => redis.stop());
 
-/** Starts a gateway with a prefix of the test's own, and a client of it. */
+/** Starts a gateway with the test's own prefix, and connects a client to it. */
 async function start(t, prefix, options = {}) {
   const native = await gateway(t, url(redis.port), {
     ...options,
@@ -80,13 +80,13 @@ test('a server with a client of its own shares all values with it', async (t) =>
   const { version } = await cache.getEntry('text');
   assert.equal(Buffer.from(stored, 'latin1').toString('hex', 4, 20), version);
   assert.equal((await native.fetch('/v1/kv/text')).headers.get('etag'), `"${version}"`);
-  // What is stored under another name is read there, and a condition met by its version here.
+  // Copy the entry through the gateway. The cache reads the copy, and the version works in both.
   const bytes = Buffer.from(stored, 'latin1');
   assert.equal(await one(client, 'TC.STORE', 'other', bytes, -1), 1);
   assert.equal(await cache.get('other'), 'a text');
   assert.equal(await cache.compareAndSet('other', version, 'next'), true);
   assert.equal(await one(client, 'TC.STORE', 'other', bytes, -1, 'IF', bytes.subarray(4, 20)), 0);
-  // Plain values of Redis' clients are bytes to the cache.
+  // The cache reads a plain value from a Redis client as bytes.
   assert.equal(await one(client, 'SET', 'plain', 'abc'), 'OK');
   assert.deepEqual(await cache.get('plain'), new TextEncoder().encode('abc'));
   assert.match(await ask('GET', 'shared:plain'), /abc$/);
@@ -153,7 +153,7 @@ test('a value of another application is a FOREIGN error for that key only', asyn
 });
 
 test('a lease has one holder, and TC.WIPE keeps leases and foreign keys', async (t) => {
-  // Every letter of a pattern, to be taken as itself.
+  // The prefix has every special character of a glob pattern, and must be matched literally.
   const prefix = 'l*[a]?\\-^:';
   const { client } = await start(t, prefix);
   assert.equal(await one(client, 'TC.CLAIM', 'k', 'token', 3_600_000), 1);
@@ -190,7 +190,7 @@ test('two hundred commands at once are answered in their order', async (t) => {
     const expected = { SET: 'OK', PING: key, GET: `old ${key}` }[name];
     assert.equal(answers[at], expected, `${at} ${name}`);
   });
-  // More than may be under way: none is lost, none refused out of its turn.
+  // More commands than may be in flight: none is lost, and none is rejected out of order.
   const many = await all(client, ...Array.from({ length: 2000 }, (_, at) => ['GET', `k${at % 2}`]));
   many.forEach((answer, at) => assert.equal(answer, `v${at % 2}`));
 });
@@ -289,7 +289,7 @@ test('--engine rejects an invalid URL, or one with a password, and says why', ()
   ]) {
     assert.match(told(wrong), /^tidecache-node: engine: /, wrong);
   }
-  // Nothing has to be there for a check.
+  // `--check` does not need a running server.
   assert.equal(told('redis+cluster://127.0.0.1:1,127.0.0.1:2'), 'right');
   assert.equal(told('nats://127.0.0.1:1,127.0.0.1:2/pages?replicas=3'), 'right');
   assert.equal(told(undefined, { TIDECACHE_ENGINE: 'redis://:s3cret@127.0.0.1:1' }), 'right');

@@ -1,4 +1,4 @@
-/** `DistributedCache` through a gateway: what is its own, beside guarantees.test.mjs. */
+/** `DistributedCache` through a gateway. guarantees.test.mjs has the rules for all backends. */
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 
@@ -28,7 +28,7 @@ after(async () => {
   await servers.stop();
 });
 
-/** Returns a cache that ends with the test. */
+/** Returns a cache that is closed when the test ends. */
 function open(t, { url = gateway.ws, prefix, token, WebSocket: opener, ...options } = {}) {
   const engine = redisEngine({
     url,
@@ -46,7 +46,7 @@ test('twenty thousand calls at once are answered', async (t) => {
   const cache = open(t, { timeout: ENDLESS_TIMEOUT_MS });
   const keys = Array.from({ length: 1000 }, (_, at) => `burst${at}`);
   await Promise.all(keys.map((key) => cache.set(key, key)));
-  // Reads of one key in one turn would be one call.
+  // Use distinct keys, since reads of one key in the same turn are merged into one call.
   const reads = Array.from({ length: 20_000 }, (_, at) => cache.get(`burst${at}`));
   let answered = 0;
   const all = Promise.all(reads.map((read) => read.finally(() => answered++)));
@@ -56,7 +56,7 @@ test('twenty thousand calls at once are answered', async (t) => {
   assert.deepEqual((await all).filter(Boolean), keys);
 });
 
-/** Resolves with a cache that reaches the gateway over several lines, of which it uses the first. */
+/** Resolves with a cache that has `count` proxies to the gateway, and with the one that it uses. */
 async function overLines(t, scheme, count, prefix) {
   const to = Number(new URL(gateway.http).port);
   const lines = await Promise.all(Array.from({ length: count }, () => TcpProxy.start(to)));
@@ -194,7 +194,7 @@ test('a client fails over if its first gateway stops or is down from the start',
     await until('the other one answers', async () => (await read()) === 1);
     assert.equal(caches[at].nodes[0].id, new URL(gateway[way]).host);
   }
-  // Nothing fails where the first is not there from the beginning.
+  // No call fails if the first gateway is down from the start.
   assert.equal(await open(t, { url: [first.ws, gateway.ws] }).get('stand-in ws'), 1);
 });
 

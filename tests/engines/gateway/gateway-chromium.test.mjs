@@ -1,4 +1,4 @@
-/** Pages in Chromium that reach a real cluster by a gateway, and Node beside them. */
+/** Pages in Chromium share a real Redis or NATS cluster with Node, through a gateway. */
 import assert from 'node:assert/strict';
 import path from 'node:path';
 import { after, before, test } from 'node:test';
@@ -19,7 +19,7 @@ import { LONG_TIMEOUT_MS, until } from '../../lib/wait.mjs';
 import { newCache } from '../lib/caches.mjs';
 
 const PAGE = '<!doctype html><meta charset="utf-8" /><link rel="icon" href="data:," />';
-/** What the page's bundle holds: the package as it is packed. */
+/** The page's script, which is bundled with the packed package. */
 const SCRIPT = `
 import { TTLCache } from 'tidecache';
 import { DistributedCache } from 'tidecache/cluster';
@@ -54,7 +54,7 @@ after(async () => {
   await site?.close();
 });
 
-/** Resolves with a gateway to these servers that lets the pages in. */
+/** Resolves with a gateway to these servers that allows the pages' origin and token. */
 async function start(t, cluster, engine, options) {
   t.after(() => cluster.stop());
   const gateway = await startGateway(engine, {
@@ -81,7 +81,7 @@ async function openPage(gateway, isLite) {
 const call = (page, method, ...args) =>
   page.evaluate(([method, args]) => globalThis.cache[method](...args), [method, args]);
 
-/** Asks again while a master that has died is not replaced, as apps do. */
+/** Retries a call until a dead master has been replaced, as applications do. */
 const repeated = (page, ...words) =>
   until(`${words.join(' ')} succeeds`, () =>
     call(page, ...words, { timeout: '2s' }).catch(() => false),
@@ -93,7 +93,7 @@ test('pages and Node share a cluster of Redis, also after a master has died', as
   const client = createCluster({
     rootNodes: cluster.ports.map((port) => ({ url: `redis://127.0.0.1:${port}` })),
   }).on('error', () => {
-    // Calls say what failed.
+    // Ignore error events, since the calls reject with their own errors.
   });
   await client.connect();
   const direct = newCache({ engine: redisEngine({ client }) });
@@ -115,8 +115,8 @@ test('pages and Node share a bucket of NATS, also after a server has died', asyn
 });
 
 /**
- * Has two pages and a program of Node use one cache, and kills a server meanwhile. One page has
- * `tidecache/cluster/lite`: with `isLiteFirst` the one that does most.
+ * Has two pages and Node use one cache, and kills a server meanwhile. One page uses
+ * `tidecache/cluster/lite`. With `isLiteFirst`, that is the page that makes most calls.
  */
 async function share(gateway, direct, kill, isLiteFirst) {
   const [one, two] = [await openPage(gateway, isLiteFirst), await openPage(gateway, !isLiteFirst)];
@@ -134,7 +134,7 @@ async function share(gateway, direct, kill, isLiteFirst) {
   await loadOnce([one, two]);
   await shareStaleValue(one, direct);
 
-  // A copy in the page, dropped when Node writes.
+  // The page keeps a near copy, which is dropped when Node writes.
   const near = () =>
     one.evaluate(async () => {
       const { nearHits } = globalThis.cache.getStats();
@@ -150,7 +150,7 @@ async function share(gateway, direct, kill, isLiteFirst) {
   for (const key of KEYS) assert.equal(await call(two, 'get', key), `${key} after`);
   assert.equal(await call(one, 'delete', 'k1'), true);
   assert.equal(await call(two, 'has', 'k1'), false);
-  // Its own client finds the others in its own time.
+  // Node's client fails over independently of the gateway, so it may take longer.
   const seen = () => direct.get('k2', undefined, { timeout: '2s' }).catch(() => undefined);
   await until('it is seen by Node', async () => (await seen()) === 'k2 after');
   await until('it is near again', async () => (await near())[1] === 1);
@@ -169,7 +169,7 @@ async function shareStaleValue(page, direct) {
   assert.equal(await news.has('k'), false);
 }
 
-/** Has pages load one key at the same time: one loader runs. */
+/** Checks that only one loader runs if both pages load a key concurrently. */
 async function loadOnce(pages) {
   let asking = 0;
   for (const page of pages) {
@@ -183,7 +183,7 @@ async function loadOnce(pages) {
         let loads = 0;
         const load = async () => {
           loads++;
-          // The other page asks for the key meanwhile.
+          // Keep loading until the other page has requested the key too.
           await globalThis.whenBothAsk();
           for (let trip = 0; trip < 4; trip++) await globalThis.cache.has('once');
           return 'loaded';

@@ -1,4 +1,4 @@
-/** A gateway finds keys by `SCAN` in every kind of engine, removes them, and has one database. */
+/** A gateway on each kind of engine: `SCAN`, removing keys, and its single database. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
@@ -9,7 +9,7 @@ import { all, gateway, one, open, reached } from '../lib/gateway-client.mjs';
 const names = Array.from({ length: 300 }, (_, at) => `${at % 3 === 0 ? 'user*' : 'page'}:${at}`);
 const users = names.filter((name) => name.startsWith('user')).sort();
 
-/** Resolves with all keys that a scan comes to; `meanwhile` is called before each step. */
+/** Resolves with all keys of a complete `SCAN`. `meanwhile` is called before each step. */
 async function scanned(client, options = [], meanwhile = () => undefined) {
   const found = new Set();
   let cursor = '0';

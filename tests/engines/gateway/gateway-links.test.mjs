@@ -1,4 +1,4 @@
-/** The link from a gateway to its engine, when servers and connections go silent. */
+/** A gateway's connection to its engine, when servers or connections become unresponsive. */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { inspect } from 'node:util';
@@ -19,7 +19,7 @@ async function connected(t, engine, env) {
   return { native, client: await open(t, native) };
 }
 
-/** Resolves with servers that end with the test. */
+/** Resolves with servers that are stopped when the test ends. */
 async function own(t, starting) {
   const servers = await starting;
   t.after(() => servers.stop());

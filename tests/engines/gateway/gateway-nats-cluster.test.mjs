@@ -1,6 +1,6 @@
 /**
- * Gateways to a cluster of three NATS servers, one of which ends by kill -9: what was acknowledged
- * through them is there, conditions hold among gateways and programs, and changes are told again.
+ * Gateways to a cluster of three NATS servers, one of which is killed. Acknowledged writes survive,
+ * conditional writes work across gateways and direct clients, and change notifications resume.
  */
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';

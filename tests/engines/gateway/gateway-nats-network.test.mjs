@@ -1,6 +1,6 @@
 /**
- * `natsEngine` and the gateway in NATS as people run it: leaf nodes, members without JetStream,
- * accounts, slow lines, and buckets that standard tools have made.
+ * `natsEngine` and the gateway in realistic NATS deployments: leaf nodes, members without
+ * JetStream, accounts, slow connections, and buckets that standard tools have created.
  */
 import assert from 'node:assert/strict';
 import { after, describe, test } from 'node:test';
@@ -24,7 +24,7 @@ after(() => network.stop());
 
 const tokenOf = (key) => Buffer.from(key).toString('base64url');
 
-/** Both ways to a bucket: each resolves with an engine. `port` is the one of a server it uses. */
+/** The two ways to reach a bucket. `port` names the server's port that `engine` connects to. */
 const WAYS = {
   natsEngine: {
     port: 'webPort',
@@ -48,7 +48,7 @@ const WAYS = {
   },
 };
 
-/** Returns calls on a store, with values of bytes. */
+/** Wraps the methods of a store with default arguments. Values are bytes. */
 function callsOf(store) {
   return {
     connect: () => store.connect(),
@@ -105,10 +105,10 @@ const RULES = {
       'the mirror answers',
       async () => (await ask()).headers.get('Nats-Stream') === mirror,
     );
-    // The mirror needs some seconds to notice that its origin is new, and answers every other read.
+    // Recreate the bucket. The mirror takes some seconds to notice, and answers every other read.
     await network.api(`STREAM.DELETE.${stream}`);
     await network.addBucket(bucket);
-    // First the mirror has the same sequence as the new bucket, then a lower one.
+    // The mirror's sequence number first equals the new bucket's, and then is lower.
     for (const byte of [2, 3]) {
       await leaf.put('k', Uint8Array.of(byte));
       const held = await Promise.all(Array.from({ length: 20 }, () => leaf.read('k')));

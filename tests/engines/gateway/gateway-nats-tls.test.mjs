@@ -1,4 +1,4 @@
-/** The gateway reaches NATS by TLS, and no server whose certificate nobody knows. */
+/** A gateway connects to NATS with TLS, and rejects an untrusted certificate. */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -33,7 +33,7 @@ test('a gateway verifies the TLS certificate of a NATS server', async (t) => {
     return one(await open(t, native), 'SET', 'k', 'v');
   };
   assert.equal(await told('tls', { SSL_CERT_FILE: cert }), 'OK');
-  // A server that has it is never reached without.
+  // If the server offers TLS, the gateway uses it even with the scheme `nats`.
   assert.equal(await told('nats', { SSL_CERT_FILE: cert }), 'OK');
   assert.match((await told('tls', {})).text, /^ENGINE no connection to NATS: .*cert/i);
   const plain = await NatsServers.start();

@@ -1,6 +1,6 @@
 /**
- * The gateway to a real NATS server: its entries are those of `natsEngine`, so that a page behind it
- * and a program on the bucket see each other's values.
+ * A gateway to a real NATS server. It stores entries as `natsEngine` does, so that a page behind
+ * the gateway and a direct client of the bucket see each other's values.
  */
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
@@ -34,13 +34,13 @@ after(() => servers.stop());
 
 const engineOf = ({ servers: [{ port }] }, rest = '') => `nats://127.0.0.1:${port}${rest}`;
 
-/** Starts a gateway to a bucket of the test's own, and a client of it. */
+/** Starts a gateway to the test's own bucket, and connects a client to it. */
 async function start(t, bucket, options) {
   const native = await gateway(t, engineOf(servers, `/${bucket}`), options);
   return { native, client: await open(t, native, options) };
 }
 
-/** Returns a cache that reaches a bucket by itself. */
+/** Returns a cache that connects to a bucket directly. */
 function direct(t, bucket) {
   const cache = newCache({
     engine: natsEngine({ servers: servers.urls, bucket }),
@@ -49,7 +49,7 @@ function direct(t, bucket) {
   return cache;
 }
 
-/** Returns a cache that reaches it through a gateway. */
+/** Returns a cache that connects through the gateway at `url`. */
 function behind(t, url, options = {}) {
   const cache = newCache({ engine: redisEngine({ url }), ...options });
   t.after(() => cache.close());
@@ -141,12 +141,12 @@ test('a TTL has millisecond precision, and one below a second is an error', asyn
   const value = wrapped('v');
   assert.equal(await one(client, 'TC.STORE', 'k', value.bytes, 600_500), 1);
   const [[read, left]] = await one(client, 'TC.FETCH', 'k');
-  // What the gateway knows of the server's clock is a round trip off at most.
+  // The gateway's estimate of the server's clock is off by at most a round trip.
   const slackMs = performance.now() - startMs;
   assert.ok(read === value.read && left > 300_000 && left <= 600_500 + slackMs, `${left}`);
   assert.equal(await one(client, 'TC.EXTEND', 'k', 1500), 1);
   await until('it is ended', async () => (await one(client, 'TC.FETCH', 'k'))[0] === null);
-  // Whether or not the server has swept it.
+  // An expired entry counts as absent, whether or not the server has removed it yet.
   assert.equal(await one(client, 'TC.STORE', 'k', value.bytes, -1, 'IF', value.version), 0);
   assert.equal(await one(client, 'TC.STORE', 'k', value.bytes, -1, 'NX'), 1);
   for (const words of [
@@ -204,7 +204,7 @@ test('a prefix keeps a cache apart from others in its bucket', async (t) => {
   assert.equal(await one(a, 'FLUSHDB'), 'OK');
   assert.deepEqual([await one(a, 'GET', 'k'), await one(b, 'GET', 'k')], [null, '2']);
   const keys = () => pushed(a).map(([, key]) => key);
-  // Each was written and removed, and nothing is told of the other's.
+  // Each key is pushed for its write and its removal. The other prefix's keys are not pushed.
   const heard = (key) => keys().filter((it) => it === key).length;
   await until('it is heard', () => heard('k') >= 2 && heard('other') >= 2);
   assert.deepEqual(new Set(keys()), new Set(['', 'k', 'other']));
@@ -272,7 +272,7 @@ test('a gateway reports that NATS is down, and recovers when it is back', async 
   const [server] = alone.servers;
   const native = await gateway(t, engineOf(alone));
   await reached(native);
-  // Only the calls that have to time out go through this one.
+  // A second gateway with a short timeout, only for the calls that have to time out.
   const hasty = await gateway(t, engineOf(alone), { flags: ['--max-timeout', '1s'] });
   await reached(hasty);
   const client = await open(t, native);
@@ -291,7 +291,7 @@ test('a gateway reports that NATS is down, and recovers when it is back', async 
   await server.start();
   await until('it is healthy again', () => isHealthy(200));
   assert.equal(await one(client, 'GET', 'k'), 'v');
-  // News are heard again, too.
+  // Change notifications resume too.
   const heard = () => pushed(client).some(([, key]) => key === 'after');
   await until('it is told', async () => (await one(client, 'SET', 'after', 1)) && heard());
 });

@@ -1,4 +1,4 @@
-/** Nodes and gateways behind nginx, and gateways before servers that restrict their clients. */
+/** Nodes and gateways behind nginx, and gateways to servers that restrict their clients. */
 import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 import { after, test } from 'node:test';
@@ -115,6 +115,6 @@ test('a gateway says that twemproxy cannot serve it, and does not connect for ea
   t.after(() => refused.end().then(() => line.close()));
   const cache = open(t, 'gateway', refused.http);
   for (let call = 0; call < 20; call++) await assert.rejects(cache.get('k'), /twemproxy/);
-  // The first call and the check of the health may each have found it out.
+  // The first call and the health check may each have connected to detect twemproxy.
   assert.ok(line.connections.length < 20, `${line.connections.length} connections`);
 });

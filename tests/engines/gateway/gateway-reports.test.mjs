@@ -1,4 +1,4 @@
-/** What a gateway tells its operator: why its engine is down, and its hits and misses. */
+/** A gateway's log and metrics: why its engine is down, and its hits and misses. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 

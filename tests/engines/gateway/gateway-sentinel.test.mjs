@@ -55,7 +55,7 @@ async function holding(t, value) {
   return server;
 }
 
-/** Resolves with a proxy before a server, with `up` and `down` as its `rewrite` hooks. */
+/** Resolves with a proxy in front of a server, with `up` and `down` as its `rewrite` hooks. */
 async function rewriting(t, server, { up, down }) {
   const proxy = await TcpProxy.forTest(t, server.port);
   proxy.up.rewrite = up;
@@ -63,7 +63,7 @@ async function rewriting(t, server, { up, down }) {
   return proxy;
 }
 
-/** Resolves with a proxy before a server, which counts its clients' connections and requests. */
+/** Resolves with a proxy in front of a server, which counts connections and requests. */
 async function counted(t, server, command) {
   const counts = { connections: 0, requests: 0 };
   const up = (text) => {

@@ -1,4 +1,4 @@
-/** The gateway to a real Redis Cluster and to a master under Sentinel, which end by kill -9. */
+/** Failover of a gateway to a real Redis Cluster, and to Sentinel, when a master is killed. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
@@ -10,7 +10,7 @@ import { all, gateway, mapOf, one, open, pushed, reached } from '../lib/gateway-
 const keys = Array.from({ length: 30 }, (_, at) => `k${at}`);
 const word = (answer) => answer?.word;
 
-/** Whether every key is written. */
+/** Writes all keys, and resolves with whether every write has succeeded. */
 async function writes(client, value) {
   const answers = await all(client, ...keys.map((key) => ['SET', key, value]));
   for (const answer of answers)
@@ -18,7 +18,7 @@ async function writes(client, value) {
   return answers.every((answer) => answer === 'OK');
 }
 
-/** Waits until a change of each key is heard. */
+/** Keeps writing until `watcher` has received an invalidation for each key. */
 async function hears(watcher, client) {
   const start = pushed(watcher).length;
   await until('changes of all keys are heard', async () => {

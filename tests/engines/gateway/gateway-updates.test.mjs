@@ -1,4 +1,4 @@
-/** Commands that read and write one key, from many connections to two gateways at once. */
+/** Read-modify-write commands, such as `INCR`, from many concurrent connections to two gateways. */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 
@@ -27,7 +27,7 @@ const ENGINES = {
 
 const range = (length) => [...Array(length).keys()];
 
-/** Resolves with the replies to `count` commands of each client, one after the other. */
+/** Sends `count` commands from each client concurrently, and resolves with all replies. */
 async function repeated(clients, count, wordsOf) {
   const each = clients.map((client, who) =>
     all(client, ...range(count).map((at) => wordsOf(who, at))),

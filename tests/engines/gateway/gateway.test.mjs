@@ -1,4 +1,4 @@
-/** `tidecache-node --engine`: what a gateway says over RESP, WebSockets and HTTP. */
+/** The gateway, `tidecache-node --engine`, over RESP, WebSocket and HTTP. */
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 
@@ -20,7 +20,7 @@ after(async () => {
   await servers.stop();
 });
 
-/** Says lines over TCP and returns what is answered until `end`. */
+/** Sends text over TCP, and resolves with the replies once they end with `end`. */
 async function say(text, end, native = gateway) {
   const wire = native.connect();
   try {
@@ -136,7 +136,7 @@ test('HTTP: entries as resources, with conditions that the engine decides', asyn
 test('a watching connection hears what others write, below its prefix only', async () => {
   const client = await Client.open(gateway.ws);
   client.send('TC.WATCH', 'ON');
-  // Whatever was known before may be wrong: that may be pushed first.
+  // An invalidation of all keys may be pushed before the `OK`.
   for (let told; told !== 'OK'; [told] = await client.take(1)) assert.notEqual(told?.word, 'ERR');
   await servers.servers[0].ask('SET', 'tidecache:seen', 'x');
   await servers.servers[0].ask('SET', 'other:unseen', 'x');
@@ -144,7 +144,7 @@ test('a watching connection hears what others write, below its prefix only', asy
   const keys = [];
   while (!keys.includes('by-gateway')) {
     const [{ values }] = await client.take(1);
-    // No key is said where all copies are to be dropped.
+    // An invalidation without a key means that all copies must be dropped.
     if (values[0] === 'invalidate' && values[1]) keys.push(values[1]);
   }
   assert.deepEqual(keys, ['seen', 'by-gateway']);

@@ -12,20 +12,20 @@ export function newCache(options) {
   return new DistributedCache({ timeout: LONG_TIMEOUT_MS, ...options });
 }
 
-/** Returns a node that allows the timeout of such a cache. */
+/** Returns a `redisNode` that allows the long timeout of {@link newCache}. */
 export function newRedisNode(options) {
   return redisNode({ maxTimeout: LONG_TIMEOUT_MS, ...options });
 }
 
 /**
- * Resolves when each of `caches` has had the time to ask for a key and its lease, in round trips
- * of its own. A loader waits for this, so that it runs while the others want its key.
+ * Resolves after four round trips of each of `caches`, which is enough to request a key and its
+ * lease. A loader awaits this, so that it is still running when the others want its key.
  */
 export async function letOthersAsk(caches, key) {
   for (let trip = 0; trip < 4; trip++) await Promise.all(caches.map((cache) => cache.has(key)));
 }
 
-/** An engine that cannot be reached: every call is an error of the same kind. */
+/** Asserts that every kind of call rejects with a `CacheConnectionError`. */
 export async function assertUnreachable(cache) {
   for (const call of [
     () => cache.get('k'),

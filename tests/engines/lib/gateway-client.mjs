@@ -1,4 +1,4 @@
-/** A gateway to an engine, and a client that says its commands byte by byte. */
+/** Starts gateways, and sends raw commands to them over a WebSocket. */
 import { randomBytes } from 'node:crypto';
 
 import { Client } from '../../lib/cluster/node-clients.mjs';
@@ -7,7 +7,7 @@ import { PATIENCE } from '../../lib/servers/gateway.mjs';
 import { Native } from '../../lib/servers/native.mjs';
 import { until } from '../../lib/wait.mjs';
 
-/** Starts a gateway to an engine, or to that of `env`; ends it after the test. */
+/** Starts a gateway to `engine`, or to the engine in `env`. It stops when the test ends. */
 export async function gateway(t, engine, { flags = [], env = {} } = {}) {
   const at = engine === undefined ? [] : ['--engine', engine];
   const native = await Native.start({ flags: [...at, ...flags], env: { ...PATIENCE, ...env } });
@@ -15,10 +15,12 @@ export async function gateway(t, engine, { flags = [], env = {} } = {}) {
   return native;
 }
 
-/** The address of a server. */
+/** Returns the URL of a local Redis server. */
 export const url = (port) => `redis://127.0.0.1:${port}`;
 
-/** A WebSocket to a gateway: strings are bytes, read as latin1. */
+/**
+ * Opens a WebSocket to a gateway. Strings in replies are decoded as latin1, to keep their bytes.
+ */
 export async function open(t, native, options = {}) {
   const textOf = (text) => Buffer.from(text).toString('latin1');
   const client = await Client.open(`${native.ws}/`, { textOf, ...options });
@@ -45,19 +47,19 @@ export async function one(client, ...words) {
   return (await all(client, words))[0];
 }
 
-/** Returns all pushes so far, each name, key, version and number. */
+/** Returns all pushes so far, each as `[name, key, version, number]`. */
 export function pushed(client) {
   sort(client);
   return client.pushes.map(({ values }) => values);
 }
 
-/** Moves what is at hand and was not asked for. */
+/** Moves the push messages that have arrived from `client.heard` to `client.pushes`. */
 function sort(client) {
   client.pushes.push(...client.heard.filter((value) => value instanceof Push));
   client.heard = client.heard.filter((value) => !(value instanceof Push));
 }
 
-/** Returns a value behind a header: bytes, the version, and both as they are read. */
+/** Adds the header of a stored entry to a value. `read` is `bytes` as it appears in a reply. */
 export function wrapped(value, flags = 0) {
   const version = randomBytes(16);
   const bytes = Buffer.concat([Buffer.from([0xff, 1, flags, 0]), version, Buffer.from(value)]);
@@ -69,7 +71,7 @@ export function reached(native) {
   return until('it reaches the engine', async () => (await native.fetch('/healthz')).ok);
 }
 
-/** Returns the map of an array of names and values. */
+/** Turns a flat array of names and values into an object. */
 export function mapOf(values) {
   const pairs = Array.from({ length: values.length / 2 }, (_, at) => [
     values[2 * at],

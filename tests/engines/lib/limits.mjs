@@ -1,4 +1,4 @@
-/** Keeps the product's fixed time limits from passing in a test that is not about them. */
+/** Extends the package's fixed timeouts, for tests that are not about them. */
 import { LONG_TIMEOUT_MS } from '../../lib/wait.mjs';
 
 /** How long `close` waits for a driver, and so for its last sweep. */

@@ -9,7 +9,7 @@ export const canList = ({ isEngine, name }) => isEngine && !/gateway|nats/.test(
 
 const ODD = ['', ...'aA*?%_\\^-\0é\uFEFF\uFFFF😀', '[a]', '{a}', 'x'.repeat(990)];
 
-/** A prefix is text, even one that no key could be. */
+/** Checks that a prefix is matched as literal text, even one that is not a valid key. */
 export async function checkPrefixes(cache) {
   const keys = ODD.flatMap((start) => [start, `${start}k`]).sort();
   await cache.setMany(keys.map((key) => [key, 1]));

@@ -1,4 +1,4 @@
-/** Writers and readers of a bucket, and what a history of theirs has to show. */
+/** A read and write workload on a NATS bucket, with a check that no acknowledged write is lost. */
 import assert from 'node:assert/strict';
 
 import { wsconnect } from '@nats-io/nats-core';
@@ -13,28 +13,30 @@ const PACE_MS = 40;
 const encoder = new TextEncoder();
 const numberIn = (held) => Number(Buffer.from(held.bytes).toString());
 
-/** A load on stores of one bucket; every key has one writer or, of counters, several. */
+/** A workload on several stores of one bucket. A key has one writer, and a counter has several. */
 export class NatsLoad {
   #stores;
   #isOver = false;
   #workers = [];
   /** By key: the last number that was acknowledged, and the last that was sent. */
   written = new Map();
-  /** By key of a counter: how often it was raised, and how often perhaps. */
+  /** For each counter: the increments that have succeeded, and those whose outcome is unknown. */
   raised = new Map();
   failures = [];
   calls = 0;
-  /** Reads that gave less than had been acknowledged before they began. */
+  /** The number of reads that returned an older value than was acknowledged before they began. */
   stale = 0;
   longestMs = 0;
-  /** The longest that one call may take. */
+  /** The timeout of each call. */
   timeoutMs = LONG_TIMEOUT_MS;
 
   constructor(stores) {
     this.#stores = stores;
   }
 
-  /** Starts so many writers, readers of each, and raisers of so many counters. */
+  /**
+   * Starts a writer and a reader for each of `keys` keys, and two incrementers for each counter.
+   */
   start({ keys = 6, counters = 2 } = {}) {
     for (let at = 0; at < keys; at++) {
       this.written.set(`w${at}`, { acknowledged: -1, sent: -1 });
@@ -62,7 +64,7 @@ export class NatsLoad {
     await Promise.all(this.#workers);
   }
 
-  /** No acknowledged write is lost, and none has come that was not sent. */
+  /** Asserts that no acknowledged write is lost, and that no stored value was never sent. */
   async check() {
     const [store] = this.#stores;
     for (const [key, { acknowledged, sent }] of this.written) {
@@ -80,7 +82,7 @@ export class NatsLoad {
     }
   }
 
-  /** One line of what happened. */
+  /** Returns a one-line summary of the calls. */
   summary() {
     return (
       `${this.calls} calls, ${this.failures.length} failed, longest ${Math.round(this.longestMs)} ` +
@@ -128,7 +130,9 @@ export class NatsLoad {
     }
   }
 
-  /** Reads and raises by the version; what failed may have acted. */
+  /**
+   * Keeps incrementing a counter by compare-and-set. A failed write may still have taken effect.
+   */
   async #raise(key, at) {
     const state = this.raised.get(key);
     while (!this.#isOver) {
@@ -150,12 +154,12 @@ export class NatsLoad {
   }
 }
 
-/** Resolves with what the cluster knows of a bucket's stream. */
+/** Resolves with the JetStream information about a bucket's stream. */
 async function streamInfo(servers, bucket) {
   const wsFactory = async (url) => ({ socket: new WebSocket(url), encrypted: false });
   const connection = await wsconnect({ servers: servers.urls, wsFactory });
   try {
-    // Nobody answers while a new stream has no leader yet.
+    // The request times out while a new stream has no leader yet.
     const ask = () =>
       connection
         .request(`$JS.API.STREAM.INFO.KV_${bucket}`)
@@ -177,13 +181,13 @@ export async function killUnderLoad(t, { servers, bucket, stores }, choose) {
   t.after(() => load.stop());
   await load.progress(3);
   assert.deepEqual(load.failures, []);
-  // From here on calls may fail, and none waits long for what a dead server has swallowed.
+  // Calls may fail from here on. A short timeout ends those that the dead server never answers.
   load.timeoutMs = 2000;
   await load.progress(0);
   const victim = servers.servers.find(({ name }) => choose(name, cluster.leader));
   await victim.stop('SIGKILL');
   const killed = performance.now();
-  // Without its leader nobody stores until the others have found a new one.
+  // If the leader was killed, writes resume only after the others have elected a new one.
   await load.progress(3);
   const resumedMs = Math.round(performance.now() - killed);
   await load.progress(3);

@@ -11,7 +11,7 @@ import { reservePorts } from '../../lib/ports.mjs';
 import { NatsServers, oldProgram } from '../../lib/servers/nats-servers.mjs';
 import { LONG_TIMEOUT_MS, until } from '../../lib/wait.mjs';
 
-/** Each user has its name as its password. Who gives none is `app`. */
+/** Each user's password is its name. A client without credentials is `app`. */
 const ACCOUNTS = `
   accounts {
     APP: {
@@ -41,7 +41,7 @@ const NO_UPDATES = `
 /** The error code of JetStream for a write that expects another stream. */
 const WRONG_STREAM = 10060;
 
-/** The servers, and a connection to the cluster that knows nothing of this package. */
+/** The servers, and a plain NATS connection to the cluster. */
 export class NatsNetwork {
   #groups = [];
 
@@ -91,7 +91,7 @@ export class NatsNetwork {
     return reply.json();
   }
 
-  /** Creates a bucket as `nats kv add --marker-ttl 1m` does, but for `more`. */
+  /** Creates a bucket as `nats kv add --marker-ttl 1m` does. `more` overrides its settings. */
   async addBucket(bucket, more = {}) {
     await this.api(`STREAM.CREATE.KV_${bucket}`, {
       name: `KV_${bucket}`,
@@ -109,8 +109,8 @@ export class NatsNetwork {
   }
 
   /**
-   * Whether the hub passes writes to a bucket, asked by one that the bucket refuses. The hub may
-   * learn of a stream's subjects after the reply that it was created, and until then it drops the
+   * Whether the hub routes writes to a bucket, tested with a write that the bucket rejects. The hub
+   * may learn a stream's subjects only after the reply to its creation, and until then it drops the
    * writes of leaf nodes without a reply.
    */
   #reaches(bucket) {

@@ -1,4 +1,4 @@
-/** Writers and readers of a cache, and what a history of theirs shows. */
+/** A read and write workload on a cache, which records failures, misses and stale reads. */
 import assert from 'node:assert/strict';
 
 import { letTimePass } from '../../lib/wait.mjs';
@@ -6,19 +6,19 @@ import { letTimePass } from '../../lib/wait.mjs';
 /** The time between two calls of a worker. */
 const PACE_MS = 50;
 
-/** A load on one cache: each key has one writer, whose values are numbers that rise. */
+/** A workload on one cache. Each key has one writer, which writes increasing numbers. */
 export class RedisLoad {
   #cache;
   #isOver = false;
   #workers = [];
   /**
-   * By key: the last number that was acknowledged and the last that was sent, and when; and those
-   * whose writes failed, which may still act, after later ones.
+   * For each key: the last acknowledged number and its time, the last number sent, and the numbers
+   * whose writes failed. A failed write may still take effect, even after later ones.
    */
   history = new Map();
-  /** Every error, by the key it was about. */
+  /** Every error, as `{ key, error }`. */
   failures = [];
-  /** Reads that gave less than was acknowledged before they began, by key. */
+  /** The keys of reads that returned an older value than was acknowledged before they began. */
   older = [];
   misses = [];
   calls = 0;
@@ -45,7 +45,7 @@ export class RedisLoad {
     await Promise.all(this.#workers);
   }
 
-  /** Whether every key has been written since. */
+  /** Whether every key has been written after the timestamp `ms`. */
   hasWrittenSince(ms) {
     return [...this.history.values()].every(({ atMs }) => atMs > ms);
   }
@@ -86,7 +86,7 @@ export class RedisLoad {
         const found = await this.#cache.get(key, undefined, this.options);
         if (found === undefined) this.misses.push(key);
         else if (found < acknowledged && !one.failed.has(found)) this.older.push(key);
-        // An assertion of ours is no failure of the engine's.
+        // A `RangeError` tells this check apart from the engine's errors in `failures`.
         if (found > one.sent) throw new RangeError(`${key}: ${found} was never sent`);
       });
     }

@@ -212,7 +212,7 @@ class Model {
   async connect() {
     if (!this.alone.isStopped || !(this.isUp || this.givesUp)) return false;
     const connect = this.random.pick(library.connects);
-    // This lets the cache be faster.
+    // This read lets the cache connect the client before the application does.
     const reading = this.random.happens(this.raceShare) ? this.cache.get('k') : undefined;
     this.closedAt = undefined;
     this.shared.runsMax++;

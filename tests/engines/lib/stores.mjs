@@ -10,7 +10,7 @@ export function callSignal() {
   return Object.assign(AbortSignal.timeout(LONG_TIMEOUT_MS), { endsAt });
 }
 
-/** Resolves with what a store holds of a key, with its version as conditions name it. */
+/** Reads a key from a store, and returns its version in hex, as conditional writes take it. */
 export async function readFrom(store, key, signal = callSignal()) {
   const found = await store.read(key, signal);
   return (

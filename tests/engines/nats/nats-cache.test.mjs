@@ -119,7 +119,7 @@ test("close does not wait for the application's closed connection", async (t) =>
   await connection.close();
   await cache.delete('k');
   const set = setTimeout;
-  // The five seconds for which it retries never end.
+  // Make the five seconds for which `close` retries endless, so that waiting would hang the test.
   t.mock.method(globalThis, 'setTimeout', (act, ms, ...rest) =>
     set(act, ms === 5000 ? ENDLESS_TIMEOUT_MS : ms, ...rest),
   );

@@ -1,4 +1,4 @@
-/** Pages in Chromium that reach three real NATS servers by themselves, and Node beside them. */
+/** Pages in Chromium connect directly to three real NATS servers, and share a bucket with Node. */
 import assert from 'node:assert/strict';
 import path from 'node:path';
 import { after, before, test } from 'node:test';
@@ -16,7 +16,7 @@ const { natsEngine } = await load('tidecache/nats');
 
 const STORE = Symbol.for('tidecache.engine');
 const PAGE = '<!doctype html><meta charset="utf-8" /><link rel="icon" href="data:," />';
-/** What the page's bundle holds: the package as it is packed, and the client. */
+/** The page's script, which is bundled with the packed package and the NATS client. */
 const SCRIPT = `
 import { natsEngine } from 'tidecache/nats';
 globalThis.open = (options) => {
@@ -47,7 +47,7 @@ after(async () => {
   await servers?.stop();
 });
 
-/** Resolves with a page whose store is open, and which hears of changes. */
+/** Resolves with a page whose store is open and watches for changes. */
 async function openPage(options) {
   const page = await browser.newPage();
   await page.goto(`${site.url}/page.html`);
@@ -80,7 +80,7 @@ const read = (page, key) =>
     [key, LONG_TIMEOUT_MS],
   );
 
-/** A write whose answer a dying server has swallowed is an error; it is repeated, as apps do. */
+/** Retries a write, as applications do. It fails if a dying server never answers it. */
 const putAfterDeath = (page, key, value) =>
   until(`${key} is written`, () => put(page, key, value).catch(() => false));
 

@@ -1,7 +1,7 @@
 /**
- * Three NATS servers and a bucket on all of them: one is killed under load. Checked is what
- * JetStream promises with three replicas, and no more: no acknowledged write is lost, and conditions
- * hold. How many reads were old, how many calls failed and for how long is told, not asserted.
+ * `natsEngine` on three NATS servers, one of which is killed under load. The tests assert only what
+ * JetStream promises with three replicas: no acknowledged write is lost, and conditional writes
+ * work. Stale reads, failed calls and the length of the outage are only reported.
  */
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
@@ -59,7 +59,7 @@ test('a watcher learns of what changes while its server dies', async (t) => {
   const [{ id }] = watcher.servers();
   const victim = servers.servers.find(({ name }) => name === id);
   await victim.stop('SIGKILL');
-  // The victim may have been the leader. A write that it got is an error, and is sent again.
+  // The killed server may have been the leader. A write that it received fails, and is retried.
   await put('while').catch((error) => {
     assert.match(error.message, /the reply was lost/);
     return put('while');

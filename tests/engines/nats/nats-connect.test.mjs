@@ -1,4 +1,4 @@
-/** What is refused before anything is stored, credentials, and connections that end. */
+/** `natsEngine`: invalid options, unsuitable servers and buckets, credentials, and reconnects. */
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 
@@ -23,14 +23,14 @@ before(async () => {
 });
 after(() => servers.stop());
 
-/** Returns a store of this bucket. */
+/** Returns an engine's store, which is closed when the test ends. */
 function storeOf(t, options) {
   const store = natsEngine({ servers: servers.urls, ...options })[STORE];
   t.after(() => store.close());
   return store;
 }
 
-/** Resolves with a connection of the client's own. */
+/** Resolves with a plain NATS connection, as an application would open it. */
 async function connected(t, urls = servers.urls) {
   const wsFactory = async (url) => ({ socket: new WebSocket(url), encrypted: false });
   const connection = await wsconnect({ servers: urls, wsFactory });
@@ -207,7 +207,7 @@ test('calls wait for a restarting server until their timeout, and watch resumes'
   const waiting = store.put('later', bytes, HOW, signal());
   await one.servers[0].start();
   assert.ok(await waiting);
-  // What was acknowledged before the process was killed is there.
+  // A write that was acknowledged before the kill is still there.
   const held = await Promise.all(['k', 'later'].map((key) => store.read(key, signal())));
   assert.ok(held.every((value) => value !== undefined));
   told.length = 0;

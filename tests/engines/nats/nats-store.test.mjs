@@ -1,4 +1,4 @@
-/** A bucket of a real NATS server as the seam sees it: `EngineStore`. */
+/** The `EngineStore` of `natsEngine`, the layer below `DistributedCache`, on a real NATS server. */
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 
@@ -23,7 +23,7 @@ before(async () => {
 after(() => servers.stop());
 
 let buckets = 0;
-/** Returns the store of a new bucket, or of one that is there. */
+/** Returns the store of a new bucket, or of the existing `bucket`. */
 function storeOf(t, { bucket = `b${buckets++}`, ...more } = {}) {
   const store = natsEngine({ servers: servers.urls, bucket, ...more })[STORE];
   t.after(() => store.close());
@@ -38,7 +38,7 @@ const valueOf = async (store, key) => {
   return held && Buffer.from(held.bytes).toString();
 };
 
-/** Resolves with a connection that knows nothing of this package. */
+/** Resolves with a plain NATS connection that bypasses the engine. */
 async function rawConnection(t) {
   const wsFactory = async (url) => ({ socket: new WebSocket(url), encrypted: false });
   const connection = await wsconnect({ servers: servers.urls, wsFactory });
@@ -54,7 +54,7 @@ test('read returns the value of put with its flags, TTL and version', async (t) 
   assert.equal(Buffer.from(held.bytes).toString(), 'v');
   assert.equal(held.flags, 3);
   assert.ok(held.createdAtMs >= before && held.createdAtMs <= Date.now());
-  // What the client knows of the server's clock is a round trip off at most.
+  // The client's estimate of the server's clock is off by at most a round trip.
   const spentMs = Date.now() - before + 50;
   assert.ok(
     held.remainingMs > HOUR - 2 * spentMs && held.remainingMs <= HOUR + spentMs,
@@ -94,7 +94,7 @@ test('a TTL has millisecond precision, although NATS counts seconds', async (t) 
   const slackMs = 200 + performance.now() - start;
   await put(store, 'endless', 'v', { ttlMs: Infinity });
   await put(store, 'long', 'v', { ttlMs: 1e14 });
-  // The life begins during the write, and each answer is of a moment during its read.
+  // The TTL starts sometime during the write, and each result is from sometime during its read.
   const sent = performance.now();
   await put(store, 'exact', 'v', { ttlMs: 1400 });
   const written = performance.now();
@@ -204,7 +204,7 @@ test('a lease has one holder until it is released or expires', async (t) => {
   const short = await two.lease('k', 10, signal());
   const next = await until('the lease has ended', () => one.lease('k', HOUR, signal()));
   assert.ok(short && performance.now() - start > 500, 'a lease is rounded up to a second');
-  // What has ended gives nothing back that is another's.
+  // An expired lease can neither renew nor release the lease of its successor.
   assert.equal(await short.renew(signal()), false);
   await short.release(signal());
   assert.equal(await two.lease('k', HOUR, signal()), undefined);
@@ -262,7 +262,7 @@ test('read rejects with a serialization error for a foreign value', async (t) =>
   assert.equal(error.key, 'k');
   await put(store, 'k', 'ours');
   assert.equal(await valueOf(store, 'k'), 'ours');
-  // A life as Go writes it; the server cuts it to seconds.
+  // A TTL in Go's duration format. The server truncates it to seconds.
   const { message } = (
     await connection.request(
       `$JS.API.STREAM.MSG.GET.KV_${store.bucket}`,

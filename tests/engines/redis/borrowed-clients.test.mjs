@@ -1,4 +1,6 @@
-/** A program's own work on its client ends the same with and without a cache on that client. */
+/**
+ * An application's own Redis or NATS commands have the same results if a cache shares its client.
+ */
 import assert from 'node:assert/strict';
 import { after, describe, test } from 'node:test';
 
@@ -192,7 +194,7 @@ describe("a program's work ends the same with and without a cache", { concurrenc
     await assert.rejects(cache.get('k', undefined, BRIEF), FAILED);
     await letTimePass(FAULT_MS);
     end();
-    // The server has both messages, and then both clients have.
+    // After the first flush the server has both messages, and after the second both clients do.
     await flush().then(flush);
     assert.deepEqual(ids(), before);
     assert.deepEqual(

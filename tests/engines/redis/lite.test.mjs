@@ -1,4 +1,6 @@
-/** `tidecache/cluster/lite` with the other entries, and beside `tidecache/cluster` on one Redis. */
+/**
+ * `tidecache/cluster/lite` with other entry points, and sharing a Redis with `tidecache/cluster`.
+ */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
@@ -24,7 +26,7 @@ const required = createRequire(import.meta.url)('../../../pkg/cluster-lite.cjs')
 const servers = await RedisServers.start(PROGRAMS.redis);
 after(() => servers.stop());
 
-/** Returns a cache of an entry. Those of one test share their entries. */
+/** Returns a cache from this entry point. All caches of one test share their data. */
 function open(t, { DistributedCache }, options) {
   const client = createClient({ url: `redis://127.0.0.1:${servers.ports[0]}` });
   const engine = redisEngine({ client, prefix: `${t.name}:` });

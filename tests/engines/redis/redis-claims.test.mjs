@@ -1,4 +1,7 @@
-/** Hits by `GET` and claims by one script, where Redis or its client would take them amiss. */
+/**
+ * Hits use `GET`, and a load claims its key with one script. These are the set-ups of Redis and its
+ * clients in which that could go wrong.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 

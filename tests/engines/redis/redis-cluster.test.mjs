@@ -1,12 +1,16 @@
 /**
- * `DistributedCache` on a real Redis Cluster of three masters and three replicas, and on one of
- * Valkey; a master ends by kill -9 under load.
+ * `DistributedCache` on a real Redis Cluster of three masters and three replicas, and on a Valkey
+ * cluster. A master is killed under load.
  *
- * Redis replicates after it has acknowledged, so that a master's death may lose acknowledged writes
- * of its slots. What is asserted: nothing is read that was not sent; keys of the other masters lose
- * nothing; every error is a connection error; within the time of the test the slots are served
- * again, by every library, and what is written then is there. What was lost is counted and told,
- * and so are calls about keys of other masters that failed while a library looked for the new one.
+ * Redis replicates asynchronously, so a dead master may lose acknowledged writes of its slots. The
+ * test asserts that:
+ *
+ * - no read returns a value that was never sent;
+ * - the keys of the other masters lose nothing;
+ * - every error is a connection error;
+ * - every library can use the slots again before the test times out, and later writes are kept.
+ *
+ * It only reports lost writes, and calls for other masters' keys that failed during the failover.
  */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
@@ -92,7 +96,7 @@ test('a master ends by kill -9 under load', async (t) => {
     );
   }
   t.diagnostic(`all slots were written again ${stallMs} ms after the kill`);
-  // New clients: those of before may still hold commands that nobody waits for any more.
+  // Use new clients, since the old ones may still have timed-out commands in their queues.
   const fresh = names.map((name) => open(redis, name, 'after:'));
   t.after(() => Promise.all(fresh.map((cache) => cache.close())));
   for (const key of keys) {

@@ -1,4 +1,6 @@
-/** What is at the edges of `redisEngine`: lives, strangers' values, lost servers, refusals. */
+/**
+ * Edge cases of `redisEngine`: TTLs, other applications' values, lost servers and rejected calls.
+ */
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 
@@ -21,7 +23,7 @@ after(() => servers.stop());
 
 const [server] = [{ ask: (...words) => servers.servers[0].ask(...words) }];
 
-/** Returns a cache on a client of its own, which ends with the test. */
+/** Returns a cache with its own client. Both are closed when the test ends. */
 function open(t, library, { port = servers.port, prefix, settings, ...options } = {}) {
   const { client, end } = LIBRARIES[library].single(port, settings);
   const engine = redisEngine({ client, ...(prefix && { prefix }) });
@@ -119,7 +121,7 @@ for (const library of Object.keys(LIBRARIES)) {
       await cache.get('k').catch(() => {});
       return cache.nodes[0].state === 'up';
     });
-    // It came back empty: no copy from before is left.
+    // The server has restarted empty, and no near copy from before may be left.
     assert.equal(await readNear(), undefined);
     assert.equal(states.at(-1), 'up');
     assert.ok(

@@ -68,7 +68,7 @@ function makeDeliveryEndless(t) {
   );
 }
 
-/** Starts a cluster of one master, which clients reach through a line. */
+/** Starts a cluster of one master, which clients reach through a proxy. */
 async function startCluster(t) {
   const servers = await RedisServers.start(PROGRAMS.redis, [
     'cluster-enabled yes',
@@ -82,7 +82,7 @@ async function startCluster(t) {
   return { line, addresses: { [`${host}:${servers.port}`]: { host, port: line.port } } };
 }
 
-/** Starts one sentinel of the shared server, which clients reach through a line. */
+/** Starts one sentinel of the shared server, which clients reach through a proxy. */
 async function startSentinel(t) {
   const servers = await RedisServers.start(PROGRAMS.redis, [
     `sentinel monitor main ${host} ${redis.port} 1`,
@@ -94,7 +94,7 @@ async function startSentinel(t) {
   return line;
 }
 
-/** Each resolves with a client that gives up, its line, and the part of it that gives up. */
+/** Each resolves with a client that stops retrying, its proxy, and the part of it that stops. */
 const KINDS = {
   async 'a Cluster of ioredis'(t) {
     const { line, addresses } = await startCluster(t);

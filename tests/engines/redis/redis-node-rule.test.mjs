@@ -1,7 +1,7 @@
 /**
- * The script of `redisNode` against the replica of our own nodes: the same frames at the same
- * moments of the server's clock have the same replies, byte by byte; and what a server loses is
- * never read as "never written".
+ * Compares the Lua script of `redisNode` with the replica of our own nodes. The same frames at the
+ * same server time must get the same replies, byte by byte. Data that a server loses must never be
+ * reported as "never written".
  */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
@@ -40,7 +40,7 @@ after(async () => {
 
 let places = 0;
 
-/** Returns what asks a register on a server, in a place of its own. */
+/** Creates a `redisNode` with a new prefix, and returns `ask`, which sends commands to it. */
 function register(kind, library = 'node-redis', options = {}) {
   const made = LIBRARIES[library].single(servers[kind].port);
   clients.push(made);
@@ -62,7 +62,7 @@ function version(ms, counter, writer) {
   return bytes;
 }
 
-/** Draws commands about few keys, most of them about now. */
+/** Draws random commands for a few keys. Most of their versions are close to the current time. */
 class Draw {
   #recent = [];
 
@@ -110,7 +110,9 @@ class Draw {
   }
 }
 
-/** Returns a node of ours that has started when the register did, and answers at given moments. */
+/**
+ * Returns the reference: a `NodeCore` started at `startMs`, which answers a frame at a given time.
+ */
 function twin(startMs, maxEntries = 4096) {
   const settings = {
     id: 'twin',
@@ -123,7 +125,7 @@ function twin(startMs, maxEntries = 4096) {
     maxDriftMs: DRIFT_MS,
     maxConnections: 8,
     tokens: [],
-    // With zeros for its writer it tells no identity, as a server of Redis.
+    // With a writer id of zero it reports no identity, like a Redis server.
     random: [1, 2, 3, 4, 0, 0],
   };
   const core = new NodeCore(settings, startMs);
@@ -131,7 +133,7 @@ function twin(startMs, maxEntries = 4096) {
   return (wall, frame) => Buffer.from(core.receive(connection, wall, frame));
 }
 
-/** What a greeting says: when the server answered, and the floor it has started with. */
+/** Returns the server's time and its initial floor from the reply to `TC.HELLO`. */
 const told = (bytes) => {
   const [, , , wall, , , , floor] = replies(bytes)[0];
   return { wall: Number(wall), floor: Number(floor) };
@@ -190,17 +192,17 @@ test('a namespace more than there is room for raises the floor of all keys', asy
     ]);
     const { frame, bytes } = await ask(...clears, ['TC.GET', 'else'], ['TC.GET', 's3:a']);
     const expected = replies(answer(told(bytes).wall, frame)).slice(1);
-    // A node sweeps its records instead, and so gets by with a lower floor.
+    // A native node sweeps its records instead, so its floor stays lower.
     const floor = ['forgot', new TextDecoder().decode(version(first.floor + 1, 1024, 1))];
     if (at === 1000) expected.splice(-2, 2, floor, floor);
     assert.deepEqual(replies(bytes).slice(1), expected);
   }
 });
 
-/** Whatever is older than that has died of itself, and may be forgotten without a trace. */
+/** A write that is older than this has expired, and the server may forget it entirely. */
 const REMEMBERED_MS = TTL_MS + 2 * DRIFT_MS + OP_MS;
 
-/** What each key was acknowledged, and that no reply denies it. */
+/** Records each key's last acknowledged version, and asserts that no reply contradicts it. */
 class Acknowledged {
   #versions = new Map();
 
@@ -220,7 +222,7 @@ class Acknowledged {
   }
 }
 
-/** What a server may do to a register behind its back, after each round. */
+/** Ways in which a server can lose the data of a `redisNode`. Each is called after every round. */
 const LOSSES = {
   'values that are evicted': ({ server, prefix }, random, round) =>
     round % 50 === 20 &&
@@ -286,7 +288,7 @@ test('a server that has lost writes by following its replica forgets its keys', 
       (await one.ask('INFO', 'replication')).includes('master_link_status:up'),
     );
   };
-  // A first replica is a new history, too.
+  // Attaching the first replica starts a new replication history too.
   await follow(other, server);
   const { floor } = told((await ask()).bytes);
   await letTimePass(2 * DRIFT_MS);
@@ -305,7 +307,7 @@ test('a server that has lost writes by following its replica forgets its keys', 
   assert.ok(Buffer.compare(known[1], version(floor + 1, 2, 1)) > 0);
 });
 
-/** Returns replies whose versions stay bytes. */
+/** Parses replies, and keeps their versions as bytes. */
 function rawReplies(bytes) {
   const text = bytes.toString('latin1');
   const form =

@@ -1,6 +1,6 @@
 /**
- * `redisNode`: three real servers that know nothing of each other, as nodes of a cluster. One is
- * killed, stuck or emptied while 32 clients use them; the simulator's checker judges what they saw.
+ * `redisNode`: three independent Redis servers as the nodes of a cluster. One is killed, frozen or
+ * flushed while 32 clients use them, and the simulator's checker verifies the history.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -21,7 +21,7 @@ import { letOthersAsk, newCache, newRedisNode } from '../lib/caches.mjs';
 const IDS = ['a', 'b', 'c'];
 const HOUR_MS = 3_600_000;
 
-/** Three servers, and caches on them; all ends with the test. */
+/** Three servers, and caches on them. All are stopped when the test ends. */
 class World {
   seed = Number(process.env.SEED ?? 1);
   #ending = [];
@@ -57,7 +57,7 @@ class World {
     return cache;
   }
 
-  /** Has something done when the test ends. */
+  /** Registers a clean-up function for the end of the test. */
   ends(work) {
     this.#ending.push(work);
   }
@@ -69,7 +69,7 @@ class World {
   }
 }
 
-/** Whether an error says that the nodes refuse, and why. */
+/** Returns a matcher for a quorum error in which the nodes that answered have this `state`. */
 function refusedAs(state) {
   return ({ code, causes }) => {
     const states = new Set(causes.map((cause) => cause.state));
@@ -77,7 +77,7 @@ function refusedAs(state) {
   };
 }
 
-/** Whether a node was not waited for. */
+/** Whether the call has failed without waiting for this node. */
 function isPending(state) {
   return state === 'pending';
 }
@@ -101,7 +101,7 @@ for (const [kind, library] of [
     await cache.set('large', 'x'.repeat(900_000));
     assert.equal((await other.get('large')).length, 900_000);
     assert.equal(await other.delete('k'), true);
-    // `delete` answers for the replicas that were asked, so all must know of the first one.
+    // `delete` is true if any replica in its quorum had the key, so repair all of them first.
     assert.equal(await other.get('k', undefined, { consistency: 'all' }), undefined);
     assert.equal(await cache.delete('k'), false);
     assert.equal(await cache.get('k'), undefined);
@@ -114,7 +114,7 @@ for (const [kind, library] of [
     await cache.set('short', 1, 600);
     const endMs = (await other.getEntry('short'))?.expiresAt ?? Date.now();
     assert.ok(endMs > setAt + 300, `a life of ${endMs - setAt} ms`);
-    // Versions may be ahead of the clock, and an end is counted from them.
+    // Wait for the real expiry. It counts from the version, which may be ahead of the clock.
     await until('it has ended', () => Date.now() > endMs);
     assert.equal(await other.get('short'), undefined);
     assert.equal(await other.get('touched'), 1);
@@ -151,7 +151,7 @@ for (const [kind, library] of [
   });
 }
 
-/** Uses the servers before, during and after a fault of the second; the histories are right. */
+/** Runs clients before, during and after a fault of the second server, and checks the history. */
 async function survive(world, t, name, { fault, heal, isSilent = false, plan = {} }) {
   const load = new Load(world, `redis-${name}`);
   await Promise.all([
@@ -205,7 +205,7 @@ const FAULTS = {
   },
 };
 
-// The others repeat those of tests/cluster-e2e with another server.
+// The other faults repeat tests/cluster-e2e on Redis, so only long runs have them.
 for (const name of longer(['emptied', 'old'], Object.keys(FAULTS))) {
   const { what, fault, heal, isSilent } = FAULTS[name];
   test(`one of three servers ${what}: nothing fails, nothing old is read`, async (t) => {
@@ -306,7 +306,7 @@ test('a full server rejects writes and serves reads, or evicts if it has a polic
     Promise.all(world.servers.map((one) => one.ask('CONFIG', 'SET', 'maxmemory-policy', name)));
   for (const name of ['volatile-lru', 'allkeys-lru', 'allkeys-random']) {
     await policy(name);
-    // Others than the first may take what remembers versions, too: then writes fail for a while.
+    // The `allkeys` policies may also evict the version records, and then writes fail for a while.
     if (name === 'volatile-lru') await fill(300);
     else await fill(300).catch(({ code }) => assert.equal(code, 'ERR_CACHE_QUORUM'));
     const keys = Array.from({ length: 600 }, (_, at) => `f${at}`);

@@ -1,4 +1,6 @@
-/** What docs/distributed/redis.md says about the clients that `redisEngine` does not accept. */
+/**
+ * Checks the advice of docs/distributed/redis.md for clients that `redisEngine` does not accept.
+ */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { after, test } from 'node:test';

@@ -28,7 +28,10 @@ const SEARCH_MS = 3000;
 
 const NO_RETRIES = { retryStrategy: () => null };
 const NO_RECONNECT = { socket: { reconnectStrategy: false } };
-/** Its copies cost no time, see `nodeRedis` in tests/lib/servers/redis-clients.mjs. */
+/**
+ * Copies of this client are cheap to create; see `nodeRedis` in
+ * tests/lib/servers/redis-clients.mjs.
+ */
 const oldest = createOldestClient();
 /** Each returns a client that gives up when it loses its connection. */
 const CLIENTS = {
@@ -61,7 +64,7 @@ function open(t, client, options) {
   return { cache, client, prefix };
 }
 
-/** The same, with the entry `k`, behind a line that can fail. */
+/** Like `open`, but the cache has the entry `k` and connects through a proxy that can fail. */
 async function openBehindLine(t, create, options) {
   const line = await TcpProxy.start(redis.port);
   const opened = open(t, create(line.port), options);

@@ -1,6 +1,6 @@
 /**
- * The libraries and the gateway on a real Redis Cluster whose slots move. Three masters have slots;
- * the fourth has just been added. The tests build on each other.
+ * Resharding of a real Redis Cluster, with each client library and the gateway. Three masters have
+ * slots, and the fourth has just been added. Each test depends on the ones before it.
  */
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
@@ -17,7 +17,7 @@ const TAGS = ['{b}', '{c}', '{a}'];
 const UNUSUAL = { enableAutoPipelining: true, enableOfflineQueue: false, scaleReads: 'all' };
 
 const ends = [];
-/** By name, which is also the prefix. */
+/** The caches by their names, which are also their prefixes. */
 const caches = {};
 let cluster;
 /** A plain connection to each server, with its `id`. */
@@ -25,7 +25,7 @@ let masters;
 
 function open(name, library, settings) {
   const { client, end } = LIBRARIES[library].cluster(cluster.ports.slice(0, 1), settings);
-  // As a program does that does not wait for the connection.
+  // Like an application that calls `connect` without awaiting it.
   if (library === 'node-redis') client.connect().catch(() => {});
   const engine = redisEngine({ client, prefix: `${name}:` });
   const cache = newCache({ engine });
@@ -64,12 +64,14 @@ after(async () => {
 const each = (work) => Promise.all(Object.entries(caches).map(([name, it]) => work(it, name)));
 const slotOf = (tag) => masters[0].cluster('KEYSLOT', tag);
 
-/** Resolves with the names below a prefix on all servers. */
+/** Resolves with the keys that have the prefix `name`, from all servers. */
 async function held(name) {
   return (await Promise.all(masters.map((master) => master.keys(`${name}:*`)))).flat();
 }
 
-/** Begins to move a slot, and moves its keys. Resolves with what calls the move off. */
+/**
+ * Starts migrating a slot, and moves its keys. Resolves with a function that cancels the migration.
+ */
 async function beginMove(tag, from, to) {
   const slot = await slotOf(tag);
   await to.cluster('SETSLOT', slot, 'IMPORTING', from.id);
@@ -93,7 +95,7 @@ test('commands go to the master of their key at once, whatever the settings', as
       assert.equal(await cache.getOrSet(`without a tag ${TAGS.indexOf(tag)}`, () => 1), 1);
     }
   });
-  // The gateway checks its masters by an EXISTS now and then, to which MOVED is an answer too.
+  // Ignore `EXISTS`: the gateway checks its masters with it, and accepts `MOVED` as an answer.
   for (const master of masters) {
     const rejected = /^cmdstat_(?!exists:).*rejected_calls=[1-9]/m;
     assert.doesNotMatch(await master.info('commandstats'), rejected);
@@ -101,7 +103,7 @@ test('commands go to the master of their key at once, whatever the settings', as
 });
 
 test('reads go on while all masters pause writes', async (t) => {
-  // Leases are given back in the background, and a read waits behind a write.
+  // Leases are released in the background, and a read would wait behind such a paused write.
   await until('no lease is left', async () => !/lease:/.test(await held('*')));
   t.after(() => Promise.all(masters.map((master) => master.client('UNPAUSE'))));
   for (const master of masters) await master.client('PAUSE', 600_000, 'WRITE');
@@ -124,7 +126,7 @@ test('the keys of a slot that is moving are read, loaded and cleared', async (t)
   });
 });
 
-/** Resolves with the one among `some` masters at which a write waits. */
+/** Resolves with the master among `some` that has a blocked write. */
 async function waitedAt(some) {
   let at;
   await until('a write waits', async () => {
@@ -160,7 +162,7 @@ test('clear finds keys on a new master, of which clients have not heard', async 
     `${library}-unaware`,
     open(`${library}-unaware`, library),
   ]);
-  // All keys of this one are in a slot that stays.
+  // This cache's prefix is a hash tag, so all its keys are in a slot that does not move.
   const tagged = open(TAGS[1], 'node-redis');
   await tagged.set('key', 1);
   for (const [name, cache] of [...Object.entries(caches), ...unaware]) {

@@ -1,4 +1,4 @@
-/** `DistributedCache` on a real master under Sentinel, which ends by kill -9. */
+/** Failover of `DistributedCache` with a real Sentinel, when the master is killed. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
@@ -17,7 +17,7 @@ test('Sentinel leads every library to the new master', async (t) => {
   const caches = Object.entries(LIBRARIES).map(([name, library]) => {
     const { client, end } = library.sentinel(servers.ports.slice(2));
     const engine = redisEngine({ client, prefix: `${name}:` });
-    // The Sentinel client of node-redis lends no connection that could be listened on.
+    // The Sentinel client of node-redis exposes no connection for change notifications.
     assert.equal(engine.capabilities.watch, name !== 'node-redis');
     if (name === 'node-redis') {
       assert.throws(() => newCache({ engine, near: new TTLCache({ maxSize: 10 }) }), {

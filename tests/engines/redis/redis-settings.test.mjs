@@ -1,4 +1,6 @@
-/** Settings of the libraries, timeouts and paused writes, on real servers of Redis and Valkey. */
+/**
+ * Options of the client libraries, timeouts and paused writes, on real Redis and Valkey servers.
+ */
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 
@@ -28,14 +30,14 @@ after(async () => {
   await Promise.all([gateway.end(), ...all.map((one) => one.stop())]);
 });
 
-/** Returns a client that ends with the tests. */
+/** Returns a client that is closed after the last test. */
 function clientOf(library, { port } = all[0], settings = {}) {
   const { client, end } = LIBRARIES[library].single(port, settings);
   ends.push(end);
   return client;
 }
 
-/** Returns a cache that ends with the tests. */
+/** Returns a cache that is closed after the last test. */
 function cacheOf(options) {
   const cache = newCache(options);
   ends.push(() => cache.close());
@@ -66,14 +68,16 @@ const SETTINGS = {
   ],
 };
 
-/** Returns a client as a program leaves it that does not wait for the connection. */
+/**
+ * Returns a client that is still connecting, as in an application that does not await `connect`.
+ */
 function connecting(library, settings) {
   const client = clientOf(library, all[0], settings);
   if (library === 'node-redis') client.connect().catch(() => {});
   return client;
 }
 
-/** Calls what nodes and engines have in common. */
+/** Checks the methods that work on both nodes and engines. */
 async function useAsAnyCache(cache) {
   const bytes = new Uint8Array([0xff, 0, 0xfe]);
   assert.equal(await cache.set('a', bytes, '1h'), true);
@@ -115,7 +119,7 @@ for (const [library, list] of Object.entries(SETTINGS)) {
     });
 
     test(`${name} is a node`, async () => {
-      // One prefix for all: a new one takes no writes for `maxDrift`.
+      // All tests share one prefix, since a new one accepts no writes for `maxDrift`.
       const nodes = [newRedisNode({ client: connecting(library, settings), maxEntries: 64 })];
       const cache = cacheOf({ nodes });
       await cache.connect();
@@ -204,7 +208,7 @@ test('a server that knows no flags of scripts is read without them', async () =>
   const send = client.sendCommand.bind(client);
   let refused = 0;
   await all[0].servers[0].ask('SCRIPT', 'FLUSH');
-  // Before Redis 7 the line with the flags is invalid Lua, as this one is for all versions.
+  // Before Redis 7, the `#!` line is invalid Lua. A leading space makes it invalid in all versions.
   client.sendCommand = ([name, text, ...rest], options) => {
     const hasFlags = name === 'EVAL' && text.startsWith('#!');
     refused += Number(hasFlags);

@@ -1,4 +1,4 @@
-/** An application that shares its Redis client with a cache, by lib/sharing-model.mjs. */
+/** Runs lib/sharing-model.mjs, the model of an application that shares its client with a cache. */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import path from 'node:path';

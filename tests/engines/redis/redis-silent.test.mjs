@@ -1,4 +1,4 @@
-/** A connection that listens and is dead without an end: it is noticed, and near copies go. */
+/** The cache detects a half-open connection for invalidations, and drops its near copies. */
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 
@@ -11,7 +11,7 @@ import { PROGRAMS, RedisServers } from '../../lib/servers/redis-servers.mjs';
 import { ENDLESS_TIMEOUT_MS, until } from '../../lib/wait.mjs';
 import { newCache } from '../lib/caches.mjs';
 
-/** The timers of the product: between two pings, and for an answer. */
+/** The engine's ping interval, and its timeout for the pong. */
 const [PING_MS, PONG_MS] = [15_000, 5_000];
 
 let servers;
@@ -20,7 +20,7 @@ before(async () => {
 });
 after(() => servers.stop());
 
-/** Resolves with a proxy that knows which connections have asked to be told of changes. */
+/** Resolves with a proxy that records which connections have turned on `CLIENT TRACKING`. */
 async function startProxy() {
   const proxy = await TcpProxy.start(servers.port);
   const tracking = new Set();
@@ -39,7 +39,7 @@ async function startProxy() {
 
 const readNear = (cache, options) => cache.get('k', undefined, { consistency: 'one', ...options });
 
-/** Resolves with whether a copy has answered a read. */
+/** Reads the key, and resolves with whether that was a near hit. */
 async function hasCopy(cache) {
   const { nearHits } = cache.getStats();
   await readNear(cache);
@@ -47,8 +47,8 @@ async function hasCopy(cache) {
 }
 
 /**
- * Stops the clock for those two timers; the libraries keep theirs. Returns a function that fires
- * the timers of one length.
+ * Suspends the ping and pong timers, but not the libraries' timers. Returns a function that fires
+ * the suspended timers of one length.
  */
 function holdTimers(t) {
   const held = new Map();
@@ -106,7 +106,7 @@ for (const [name, library] of Object.entries(LIBRARIES)) {
       await until('the change is told', async () => (await readNear(cache)) === value);
     };
     await isTold('newer');
-    // Nothing is given up that is alive. The change comes behind the answer to the ping.
+    // A live connection is kept. The invalidation comes after the pong, so the pong has arrived.
     const [listener] = listeners();
     fire(PING_MS);
     await until('the ping is answered', () => ponged.has(listener));

@@ -1,4 +1,4 @@
-/** What programs give their clients: TLS to a real server, and a user with the least rights. */
+/** Redis clients with TLS to a real server, and with an ACL user that has minimal permissions. */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
@@ -45,7 +45,7 @@ after(async () => {
   rmSync(folder, { recursive: true });
 });
 
-/** Returns options by which a library reaches the server through TLS. */
+/** Returns the TLS options for a client library. */
 function secure(name, ca) {
   return name === 'node-redis' ? { socket: { tls: true, ca } } : { tls: { ca } };
 }
@@ -56,7 +56,7 @@ function open(name, port, options) {
   return made.client;
 }
 
-/** Uses a cache in each way that needs a right. */
+/** Calls each method that needs a permission. */
 async function use(cache) {
   ends.push(() => cache.close());
   await cache.connect();

@@ -1,4 +1,4 @@
-/** What calls send to a real Redis, with and without tags, and beside the client of 0.2.0. */
+/** The commands that calls send to a real Redis, with and without tags, and compared with 0.2.0. */
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { after, before, test } from 'node:test';
@@ -88,7 +88,7 @@ const PLAIN = [
 async function runPlain(t, api) {
   const { client, sent } = await open(t, api);
   const [calls, held] = [[], {}];
-  // The first run teaches the server the scripts.
+  // The first run loads the scripts into the server.
   for (const [, call] of PLAIN) await sent(call);
   await client.flushall();
   for (const [, call] of PLAIN) calls.push(await sent(call));
@@ -122,7 +122,7 @@ test('a hit is one round trip if the call names its tags, and else two', async (
   await sent(() => users.set('k', 'v', how));
   const named = await sent(() => users.getOrSet('k', assert.fail, how));
   assert.deepEqual([named.result, named.commands.length, named.trips], ['v', 4, 1]);
-  // The first `get` that meets a window reads twice.
+  // The first `get` that finds an entry with a stale window reads twice.
   await users.get('k');
   const other = await sent(() => users.get('k'));
   assert.deepEqual([other.result, other.commands.length, other.trips], ['v', 4, 2]);
