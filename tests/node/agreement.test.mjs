@@ -1,4 +1,4 @@
-/** Clients with different lists of nodes: later ones are refused, and no client reads old values. */
+/** Clients with different node lists: later ones are rejected, and no client reads stale values. */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 
@@ -30,12 +30,12 @@ const KINDS = {
   'tidecache-node of three threads': startNative('3'),
 };
 
-/** Starts nodes; returns their URLs and a function that creates clients for the time of the test. */
+/** Starts nodes, and returns their URLs and a factory of clients. All are closed with the test. */
 async function begin(t, start, count, told) {
   const nodes = await Promise.all(Array.from({ length: count }, () => start(told)));
   t.after(() => Promise.all(nodes.map((node) => node.end())));
   const urls = nodes.map(({ url }) => url);
-  /** Returns a client with the ids `name` and the number of each node. */
+  /** Returns a client that calls the nodes `${name}0`, `${name}1` and so on. */
   const client = (name, options) => {
     const named = urls.map((address, at) => ({ address, id: `${name}${at}` }));
     const cache = newCache({ nodes: named, WebSocket: ws.WebSocket, ...options });
@@ -45,7 +45,7 @@ async function begin(t, start, count, told) {
   return { nodes, urls, client };
 }
 
-/** Resolves when every node has let a client in. */
+/** Resolves when every node has accepted a client. */
 async function admitted(cache) {
   await cache.connect();
   await until('all nodes are up', () => cache.nodes.every(({ state }) => state === 'up'));
@@ -69,7 +69,7 @@ describe(
         const { client } = await begin(t, start, 4);
         const [shop, admin] = [client('n'), client('x')];
         await admitted(shop);
-        // `connect` waits its whole timeout for the others to go.
+        // Use a short timeout, since `connect` waits for all of it for the other clients to close.
         const hasty = client('x', { timeout: 100 });
         await until('it has been refused', () =>
           hasty.get('k').catch(({ code }) => code === 'ERR_CACHE_NODES'),
@@ -110,7 +110,7 @@ describe(
         const { client } = await begin(t, start, 3, ['n2', 'n0', 'n1']);
         await assert.rejects(client('x').get('k'), isRefused('x0,x1,x2', 'was told n0,n1,n2'));
         assert.equal(await client('n').set('k', 1), true);
-        // Another cache on the same nodes may use other replicas.
+        // Another cache on the same nodes may have a different `replicationFactor`.
         const fewer = client('n', { replicationFactor: 1 });
         assert.equal(await fewer.set('other', 1), true);
       });
@@ -120,7 +120,7 @@ describe(
         const clients = ['n', 'x'].map((name) => client(name));
         const failed = [0, 0];
         let [round, isLast] = [0, false];
-        // A client reads the last write of any accepted client.
+        // Each read must return the last write of any accepted client, or miss, or be rejected.
         while (!isLast) {
           round++;
           const done = [];

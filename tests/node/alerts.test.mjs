@@ -146,7 +146,7 @@ test('each alert of the rules file has fired in a test', () => {
   assert.deepEqual(seen, new Set(names));
 });
 
-/** What Prometheus makes of the label `namespace` if the target has such a label too. */
+/** How Prometheus renames the label `namespace` if the scrape target has such a label too. */
 const LABELS = {
   'without a label of the target': (name) => `namespace="${name}"`,
   'in Kubernetes': (name) => `namespace="shop",exported_namespace="${name}"`,

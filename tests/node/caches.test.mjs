@@ -1,4 +1,4 @@
-/** HTTP caches between a program and the server: they revalidate an entry before each use. */
+/** HTTP caches in front of `tidecache-node` must revalidate an entry before each use. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 

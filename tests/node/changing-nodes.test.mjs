@@ -1,4 +1,4 @@
-/** The ways to new nodes in docs/nodes/quorum-cluster.md and production.md, under load. */
+/** Migrates to new nodes under load, as docs/nodes/quorum-cluster.md and production.md describe. */
 import assert from 'node:assert/strict';
 import test, { after } from 'node:test';
 
@@ -9,7 +9,7 @@ import { Native } from '../lib/servers/native.mjs';
 import { until } from '../lib/wait.mjs';
 
 const CLIENTS = 3;
-/** Each client writes so many keys, and reads those of all clients. */
+/** The number of keys that each client writes. It reads the keys of all clients. */
 const KEYS = 2;
 
 const [OLD, NEW] = await Promise.all([startSet(1, 'abc'), startSet(2, 'defg')]);
@@ -47,7 +47,9 @@ async function connect(t, set) {
   return cache;
 }
 
-/** Clients that raise numbers in a database and read them through the cache, without a pause. */
+/**
+ * Clients that keep incrementing numbers in a fake database, and reading them through the cache.
+ */
 class Traffic {
   failures = [];
   /** Reads that returned less than what was acknowledged before they began. */
@@ -72,7 +74,9 @@ class Traffic {
     }
   }
 
-  /** Resolves when the calls under way have ended, and each key was read again, with a hit. */
+  /**
+   * Resolves when the running calls have ended, each key was read again, and there was a new hit.
+   */
   async run() {
     const ends = this.#rounds.map((round) => round + CLIENTS * KEYS + 1);
     const { hits } = this;
@@ -121,7 +125,8 @@ class Traffic {
 }
 
 /**
- * Returns a client that reads `main` and keeps stale values out of `other`, as the page has it.
+ * Returns a client that reads from `main` and deletes changed keys from `other`, as the manual
+ * recommends.
  * @param {DistributedCache} main
  * @param {DistributedCache} other
  */
@@ -154,7 +159,7 @@ test('clients that reconfigure fail no call, and clear ends their stale hits', a
     }
     await cache.reconfigure(NEW.options.nodes, NEW.options.epoch);
   }
-  // The write to the old set is lost, also now that all clients have moved.
+  // The write to the old set stays lost, even after all clients have moved.
   assert.equal(await last.get('price'), 'before');
   await first.clear();
   assert.equal(await last.get('price'), undefined);

@@ -1,4 +1,4 @@
-/** Unmodified Redis clients and tools. */
+/** `tidecache-node` works with unmodified Redis clients and tools. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import test from 'node:test';

@@ -1,4 +1,4 @@
-/** The packed package's cluster over three native nodes, one of which gets a SIGKILL. */
+/** `DistributedCache` on three `tidecache-node` processes, with a SIGKILL and a rolling restart. */
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import os from 'node:os';
@@ -70,7 +70,7 @@ test('a rolling restart keeps the cache warm, and consistent', (t) =>
     await cache.setMany(pairs);
     for (const id of ['a', 'b', 'c']) {
       await world.nodes.get(id).native.end('SIGTERM');
-      // What the node misses must win over what it has saved.
+      // Writes that the node misses while it is down must win over its state file.
       await cache.set('kept:0', id);
       await cache.delete(`deleted:${id}`);
       pairs.set('kept:0', id).set(`deleted:${id}`, undefined);

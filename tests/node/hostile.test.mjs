@@ -1,4 +1,4 @@
-/** Clients without a login, and slow, broken or malicious ones: the node keeps serving others. */
+/** `tidecache-node` keeps serving despite unauthenticated, slow, broken or malicious clients. */
 import assert from 'node:assert/strict';
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
@@ -52,7 +52,7 @@ test('deeply nested JSON is refused', () =>
     assert.equal(response.status, 400);
   }));
 
-// Nobody can set the clock of the server, so these wait side by side.
+// The server's clock cannot be faked, so these tests wait concurrently.
 describe('in real time', { concurrency: true }, () => {
   test('a client has five seconds to log in', () =>
     withNative({ env: { TIDECACHE_TOKENS: 'r1ght-s3cret' } }, async (native) => {
@@ -81,7 +81,7 @@ describe('in real time', { concurrency: true }, () => {
       await until('it is upgraded', () => wire.text.includes('\r\n\r\n'));
       const ping = '\x89\x00';
       await until('it is pinged', () => wire.text.includes(ping));
-      // Pings that follow the first one at once come before the answer to one of ours.
+      // Send a ping: any extra pings right after the first one arrive before our pong does.
       wire.say(Uint8Array.of(0x89, 0x80, 0, 0, 0, 0));
       await until('ours is answered', () => wire.text.includes('\x8a\x00'));
       const pings = wire.text.split(ping).length - 1;

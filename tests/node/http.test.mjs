@@ -1,4 +1,4 @@
-/** Entries over HTTP, access control, and refused requests. */
+/** The HTTP API of `tidecache-node`: entries, access control, and rejected requests. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { writeFileSync, mkdtempSync } from 'node:fs';
@@ -16,7 +16,7 @@ import { commands, replies } from '../lib/cluster/resp.mjs';
 import { Native, withNative } from '../lib/servers/native.mjs';
 import { until } from '../lib/wait.mjs';
 
-/** The tokens of most tests: with all rights, to read `user:`, to write it, and an expired one. */
+/** Returns flags for four tokens: full access, read `user:`, write `user:`, and an expired one. */
 function configured(text = '') {
   const folder = mkdtempSync(path.join(tmpdir(), 'tidecache-'));
   const file = path.join(folder, 'node.toml');
@@ -79,7 +79,7 @@ test('values are at most 1 MiB and keys at most 1 KiB', () =>
     assert.equal(await put('k', (1 << 20) + 1), 413);
     assert.equal(await put('k'.repeat(1024), 1), 204);
     assert.equal(await put('k'.repeat(1025), 1), 400);
-    // A body of unknown length, and one with a long `Content-Length`.
+    // Too large bodies: a chunked one, and one that only declares its `Content-Length`.
     const port = Number(new URL(native.http).port);
     const chunk = `10000\r\n${'x'.repeat(1 << 16)}\r\n`.repeat(17);
     for (const rest of [
@@ -156,7 +156,7 @@ test('an address with too many wrong tokens gets 429', () =>
     let count = 0;
     const guess = () => native.fetch('/v1/kv/k', { headers: bearer(`guess-${count++}`) });
     assert.equal((await guess()).status, 401);
-    // A window of ten seconds may end among the guesses; one of the two then has more than 20.
+    // The guesses may span two windows of ten seconds, but one of them still gets more than 20.
     const answers = await Promise.all(Array.from({ length: 45 }, guess));
     const refused = answers.find(({ status }) => status === 429);
     assert.ok(Number(refused.headers.get('retry-after')) > 0);
@@ -177,7 +177,7 @@ test('after too many failed AUTH commands an address gets BUSY', () =>
     assert.equal((await native.fetch('/v1/kv/k', { headers: bearer('all-s3cret') })).status, 429);
   }));
 
-/** A pod that still has yesterday's token asks again and again, from the address of all pods. */
+/** Like a pod that keeps retrying with an old token, from the address that all pods share. */
 test('a wrong token that is repeated locks out nobody, and the log names its address', () =>
   withNative(configured(), async (native) => {
     for (let at = 0; at < 30; at++) {
@@ -235,7 +235,7 @@ test('a ticket opens one WebSocket with the scope of its token', () =>
     const [refused] = await again.ask(['GET', 'user:1']);
     assert.equal(refused.word, 'WRONGPASS');
     await again.close();
-    // This is not a valid token in HTTP.
+    // A ticket is not a valid token for HTTP requests.
     assert.equal((await native.fetch('/v1/kv/user:1', { headers: bearer(ticket) })).status, 401);
   }));
 
@@ -350,7 +350,7 @@ test('connections beyond max_connections are refused', async () => {
     const fourth = native.connect();
     await fourth.closed;
     assert.equal(fourth.text, '-ERR max number of clients reached\r\n');
-    // The server closes them, so it has room again when they are closed.
+    // With `QUIT` the server closes the connections, so their slots are free when they end.
     for (const wire of wires) wire.say('QUIT\r\n');
     await Promise.all(wires.map(({ closed }) => closed));
     const { turned_away_total: count } = await native.metrics();

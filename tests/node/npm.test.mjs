@@ -1,4 +1,4 @@
-/** The npm package `tidecache-node`, installed in an empty folder from a registry of this test. */
+/** The npm package `tidecache-node`, installed in an empty folder from a local registry. */
 import assert from 'node:assert/strict';
 import { execFile, execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
@@ -51,8 +51,8 @@ function run(modules, flags, before = '') {
 }
 
 /**
- * Starts the command as a shell does, in a process group of its own. A command that is not yet
- * whole keeps the drain of the server from ending.
+ * Starts the launcher in its own process group, as a shell does. It also sends half a Redis
+ * command, which keeps the server from finishing its drain.
  * @param {import('node:test').TestContext} t
  */
 async function startBusy(t) {
@@ -63,7 +63,7 @@ async function startBusy(t) {
   const native = new Native(launcher);
   let log = '';
   launcher.stderr.on('data', (text) => (log += text));
-  // The server has the pipe, too.
+  // The server shares the stderr pipe, so `close` waits for it as well as for the launcher.
   const ended = once(launcher, 'close');
   const address = /"127\.0\.0\.1:(\d+)"/;
   await until('it has listened', () => address.test(log));
@@ -73,7 +73,7 @@ async function startBusy(t) {
   return { launcher, wire, ended, draining, log: () => log };
 }
 
-/** Whether no signal waits for a process, and all its threads sleep. */
+/** Whether a process has no pending signal, and all its threads are sleeping. */
 function isIdle(pid) {
   return fs.readdirSync(`/proc/${pid}/task`).every((thread) => {
     const status = fs.readFileSync(`/proc/${pid}/task/${thread}/status`, 'utf8');
@@ -108,7 +108,7 @@ test('the launcher passes on arguments, output and the exit status', () => {
 test('without a binary that runs here, one sentence says what to do', () => {
   const on = (name, value) => `Object.defineProperty(process, '${name}', { value: '${value}' })`;
   const old = `process.report.getReport = () => ({ header: { glibcVersionRuntime: '2.4' } })`;
-  // As `--omit=optional` leaves it.
+  // An installation without the binary, as after `--omit=optional`.
   const bare = path.join(folder, 'bare/node_modules');
   const filter = (file) => path.basename(file) !== BINARY;
   fs.cpSync(whole, bare, { recursive: true, verbatimSymlinks: true, filter });
@@ -131,7 +131,7 @@ const REQUESTS_TO_STOP = {
   SIGTERM: (pid) => process.kill(pid, 'SIGTERM'),
   'Ctrl-C, which the whole process group gets,': (pid) => process.kill(-pid, 'SIGINT'),
   'a signal that a parent repeats': (pid) => {
-    // So both arrive at once however busy the machine is. Two of one kind would become one.
+    // SIGSTOP makes both signals arrive together. They differ, since equal ones would be merged.
     for (const signal of ['SIGSTOP', 'SIGINT', 'SIGTERM', 'SIGCONT']) process.kill(pid, signal);
   },
 };

@@ -1,4 +1,4 @@
-/** The process: configuration and shutdown. */
+/** The `tidecache-node` process: its configuration, its systemd unit and its shutdown. */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, writeFileSync } from 'node:fs';

@@ -1,4 +1,4 @@
-/** Refusals say what to change, the same over RESP and HTTP. */
+/** The errors of `tidecache-node` say what to change, over both RESP and HTTP. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
@@ -72,7 +72,7 @@ test('refused requests say what is wrong with them', () =>
 test('a pipeline may be longer than a value, and one long value fails alone', () =>
   withNative({}, async (native) => {
     const redis = new Upstash({ url: native.http, token: 'none', retry: false });
-    // The client sends commands that begin together as one pipeline.
+    // Upstash's client sends concurrent commands as one pipeline.
     const value = 'x\n'.repeat(30_000);
     const stored = Array.from({ length: 30 }, (_, at) => redis.set(`k${at}`, value));
     assert.deepEqual([...new Set(await Promise.all(stored))], ['OK']);
@@ -85,7 +85,7 @@ test('a pipeline may be longer than a value, and one long value fails alone', ()
     const [long, after] = await (await native.fetch('/pipeline', options)).json();
     assert.match(long.error, /a command is longer than 1 MiB/);
     assert.equal(after.result, value);
-    // The answer comes before the body.
+    // The server rejects the request by its `Content-Length`, before any body is sent.
     const head = `POST /pipeline HTTP/1.1\r\nhost: a\r\ncontent-length: ${11 << 20}\r\n\r\n`;
     const wire = native.connect(Number(new URL(native.http).port)).say(head);
     await wire.closed;

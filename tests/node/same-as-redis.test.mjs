@@ -1,4 +1,4 @@
-/** A node, one with threads and a gateway answer the commands of Redis' clients as Redis does. */
+/** Redis compatibility: a node, a multi-threaded node and a gateway reply as a real Redis does. */
 import assert from 'node:assert/strict';
 import net from 'node:net';
 import { after, before, test } from 'node:test';
@@ -37,7 +37,7 @@ after(async () => {
   await Promise.all([redis.stop(), nats.stop()]);
 });
 
-/** Resolves with the replies to lines of words on a connection of their own. */
+/** Sends each line as a command on a new connection, and resolves with the replies. */
 async function said(port, lines) {
   const wire = new Wire(net.connect(port, '127.0.0.1'));
   for (const line of [...lines, 'QUIT']) {
@@ -50,7 +50,7 @@ async function said(port, lines) {
   return all.map((reply) => (reply instanceof Refused ? `-${reply.text}` : reply));
 }
 
-/** Fails if a server answers other than Redis. */
+/** Asserts that each server gives the same replies to these commands as Redis. */
 async function same(lines) {
   const start = performance.now();
   const expected = await said(redis.port, ['FLUSHDB', ...lines]);

@@ -1,4 +1,4 @@
-/** How Redis clients list and remove keys, and select databases. */
+/** `SCAN`, `UNLINK` and `SELECT` on `tidecache-node`, with real Redis clients. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import test from 'node:test';
@@ -16,14 +16,14 @@ const run = promisify(execFile);
 const names = Array.from({ length: 2000 }, (_, at) => `${at % 4 === 0 ? 'user' : 'page'}:${at}`);
 const users = names.filter((name) => name.startsWith('user')).sort();
 
-/** Resolves with the keys of each step of `steps`, sorted. */
+/** Collects the keys from all batches of a scan, and sorts them. */
 async function gathered(steps) {
   const all = [];
   for await (const keys of steps) all.push(...keys);
   return all.sort();
 }
 
-/** Opens an ioredis client for the time of the test. */
+/** Opens an ioredis client that is closed when the test ends. */
 function open(t, port, options = {}) {
   const redis = new IoRedis({ port, ...options });
   redis.on('error', () => undefined);

@@ -20,7 +20,7 @@ function file(name, content) {
   return at(name);
 }
 
-/** Returns the program's output for settings, and its exit status. */
+/** Runs `tidecache-node --check` with these settings, and returns its output and exit status. */
 function check(flags, variables = {}) {
   const env = { ...Object.fromEntries(own), ...variables };
   const all = ['--check', '--listen', '127.0.0.1:0', ...flags];
@@ -50,7 +50,7 @@ openssl(
 );
 const [cert, key] = ['cert.pem', 'key.pem'].map((name) => readFileSync(at(name), 'utf8'));
 const base64 = (text) => Buffer.from(text).toString('base64');
-/** PEM text after mail, editors, environment variables, CI and clusters. */
+/** Ways in which mail, editors, environment variables, CI and clusters mangle PEM text. */
 const WRITTEN = {
   'without line ends': (pem) => pem.replaceAll('\n', ''),
   'with blanks for line ends': (pem) => pem.replaceAll('\n', ' '),

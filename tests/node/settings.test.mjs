@@ -1,4 +1,4 @@
-/** What `--check` and the log say about settings that are wrong, or look so. */
+/** The errors and warnings of `--check` and of the log for invalid or suspicious settings. */
 import assert from 'node:assert/strict';
 import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
@@ -19,7 +19,7 @@ function file(name, content) {
   return path.join(folder, name);
 }
 
-/** Returns what the program prints, and its exit status. */
+/** Runs `tidecache-node --check` with these settings, and returns its output and exit status. */
 function check(flags, variables = {}) {
   const env = { ...Object.fromEntries(own), ...variables };
   const all = ['--check', '--listen', '127.0.0.1:0', ...flags];
@@ -27,7 +27,7 @@ function check(flags, variables = {}) {
   return { status, stdout, stderr };
 }
 
-/** Settings that are valid and probably meant otherwise: flags, variables, and the warning. */
+/** Settings that are valid but probably mistakes, each as `[flags, variables, warning]`. */
 const DOUBTFUL = {
   'seconds without a unit': [
     ['--config', file('ttl.toml', "epoch = 1\nmax_ttl = 3600\n[[tokens]]\nsecret = 's3cret'")],
@@ -106,7 +106,7 @@ test('errors about the configuration file name the line', () => {
 
 test('--check refuses listeners that the start refuses', () =>
   withNative({}, (native) => {
-    // An address of documentation, which no machine has.
+    // This address is reserved for documentation, so no machine can listen on it.
     const foreign = check(['--http', '192.0.2.1:0']);
     assert.equal(foreign.status, 1);
     assert.match(foreign.stderr, /192\.0\.2\.1:0: /);

@@ -1,6 +1,7 @@
 /**
- * Full load on `tidecache-node`, by lasting connections and by ones that close within a command:
- * its memory does not grow. `MINUTES=10` for a long run (`cargo xtask soak node`).
+ * The memory of `tidecache-node` does not grow under full load, from long-lived connections and
+ * ones that close in the middle of a command. `MINUTES=10` gives a long run (`cargo xtask soak
+ * node`).
  */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
@@ -20,12 +21,12 @@ const [ENTRIES, WEIGHT] = MINUTES > 0 ? [20_000, '8MiB'] : [2_500, '1MiB'];
 const FLAGS = ['--max-entries', String(ENTRIES), '--max-weight', WEIGHT, '--max-ttl', '1m'];
 /** After this many commands the node is full and has evicted more entries than it holds. */
 const WARM = 10 * ENTRIES;
-/** The least number of commands after that. Their values are twice the slack. */
+/** The minimum number of commands after the warm-up. Their values total twice `SLACK_BYTES`. */
 const COMMANDS = 100_000;
 /** Memory that the allocator may keep. */
 const SLACK_BYTES = 8 << 20;
 
-/** A batch of commands without errors. */
+/** Returns a batch of random, valid commands. */
 function commands(below) {
   let text = '';
   for (let at = 0; at < BATCH; at++) {
@@ -44,7 +45,7 @@ function commands(below) {
   return text;
 }
 
-/** Sends batches until `isOver`, one after the other; returns how many. */
+/** Sends one batch after the other until `isOver()`, and counts the commands in `counts`. */
 async function talk(native, below, counts, isOver) {
   const wire = native.connect();
   while (!isOver()) {
@@ -58,7 +59,7 @@ async function talk(native, below, counts, isOver) {
   wire.end();
 }
 
-/** Short connections: half a command, a subscriber, and an entry over HTTP. */
+/** Keeps opening short connections: with half a command, as a subscriber, and over HTTP. */
 async function visit(native, below, counts, isOver) {
   while (!isOver()) {
     const wire = native.connect().say('PING\r\n*3\r\n$3\r\nSET\r\n$1\r\na\r\n$500\r\nhalf');

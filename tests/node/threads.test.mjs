@@ -12,7 +12,10 @@ const threads = (count, ...more) => ({ flags: ['--threads', String(count), ...mo
 const KEYS = 40;
 const ROUNDS = 60;
 
-/** Longer than the replies of one of four shards at once; four of them exceed a message. */
+/**
+ * Longer than the replies that one of four shards returns per batch. Four such values exceed a
+ * frame.
+ */
 const LONG = 'x'.repeat(300_000);
 
 /** Returns a random standard command. */
@@ -50,7 +53,7 @@ function standard(random) {
   return random.happens(0.1) ? rare() : usual();
 }
 
-/** Returns a random command of a cluster's client; `ms` is about now. */
+/** Returns a random `TC.` command, as a cluster client sends it. `ms` is about the current time. */
 function versioned(random, ms) {
   const key = `${random.pick(['a', 'b'])}:${random.below(KEYS)}`;
   const drawn = version(ms + random.below(200), random.below(3));
@@ -76,7 +79,7 @@ function lasting([name], answer) {
   return answer;
 }
 
-/** Sends commands in two parts; resolves with the replies. */
+/** Sends commands, split in two at a random byte, and resolves with the replies. */
 async function ask(wire, random, list) {
   const bytes = Buffer.concat([...list, ['PING', 'the end']].map(command));
   const cut = random.below(bytes.length);
@@ -92,11 +95,11 @@ async function ask(wire, random, list) {
 
 /** Sends the same commands to nodes with one and with four threads. */
 function compare(greetings, draw) {
-  // No lease may expire during the test, since it would expire at different moments.
+  // No lease may expire during the test, since the two nodes would expire it at different times.
   const flags = ['--max-timeout', '10m'];
   return withNative(threads(1, ...flags), (one) =>
     withNative(threads(4, ...flags), async (four) => {
-      // The versions must be higher than the lowest that a new node accepts.
+      // Wait until current versions are above the lowest that a new node accepts.
       await letTimePass(600);
       await forSeeds(4, async (random) => {
         const wires = [one.connect(), four.connect()];
@@ -134,7 +137,7 @@ test('after a clear is acknowledged no connection reads an old entry', () =>
       assert.deepEqual(await client.ask(clear), ['OK']);
       const told = await Promise.all(clients.map((one) => one.ask(['MGET', ...keys])));
       assert.ok(told.flat(2).every((value) => value === null));
-      // Higher than the version of the clear.
+      // Wait until the clock has passed the version of the clear.
       await letTimePass(110);
     }
   }));

@@ -1,4 +1,4 @@
-/** With a certificate, every listener uses TLS. */
+/** With a certificate, every listener of `tidecache-node` uses TLS. */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, readFileSync } from 'node:fs';

@@ -27,7 +27,7 @@ function place(t) {
   return { folder, file, start };
 }
 
-/** Returns the replies to inline commands, a word each. */
+/** Sends inline commands, and resolves with one line for each reply. */
 async function ask(native, ...commands) {
   const wire = native.connect().say(`${commands.join('\r\n')}\r\nECHO end\r\n`);
   const text = await wire.heard('$3\r\nend\r\n');
@@ -41,7 +41,7 @@ const stop = async (native) => assert.equal((await native.end('SIGTERM')).code, 
 const logged = (native, name) =>
   native.lines.map((line) => JSON.parse(line)).find(({ event }) => event === name);
 
-/** Saves a node that has one entry, `k`. */
+/** Starts a node, sets the key `k`, and stops the node so that it writes its state file. */
 async function saveOne(start, ...flags) {
   const native = await start(...flags);
   await ask(native, 'SET k old');
@@ -115,7 +115,7 @@ test('the floor covers the saved keys, since a lower max_ttl forgets them earlie
     return String(replies[1]);
   };
   const first = await start('--max-drift', '1ms');
-  // Both are above the floor of the first start.
+  // Both versions are above the floor, the lowest version that the first node accepts.
   const [older, newer] = [Date.now() + 2, Date.now() + 3];
   await until('the versions are past', () => Date.now() > newer);
   assert.equal(await put(first, 'saved', newer), 'OK');
@@ -124,7 +124,7 @@ test('the floor covers the saved keys, since a lower max_ttl forgets them earlie
 });
 
 const change = (work) => (file) => fs.writeFileSync(file, work(fs.readFileSync(file)));
-/** Sets the time at which a file was saved, and its versions to zero. */
+/** Returns a function that sets a state file's timestamp to `ms`, and its versions to zero. */
 const savedAt = (ms) =>
   change((bytes) => {
     bytes.writeBigUInt64LE(BigInt(ms), 20);
@@ -223,7 +223,7 @@ test('files of others with the names of the lock and the partial file are left',
     assert.equal(fs.readFileSync(`${file}.${ending}`, 'utf8'), text);
     fs.rmSync(`${file}.${ending}`);
   }
-  // What a node leaves that is killed while it saves.
+  // A node that is killed while saving leaves such a partial file.
   await saveOne(start);
   fs.renameSync(file, `${file}.tmp`);
   assert.deepEqual(await ask(await start(), 'GET k'), ['$-1']);
@@ -246,7 +246,7 @@ test('a node whose lock was removed saves nothing, since another may have served
 test('a node that gets SIGTERM while it starts keeps its entries', async (t) => {
   const { folder, file, start } = place(t);
   await saveOne(start);
-  // Many threads take some time to start, after the file is removed.
+  // With many threads, the start takes a while after the node has removed its state file.
   const words = ['--listen', '127.0.0.1:0', '--state-file', file, '--threads', '16'];
   const child = spawn(program, words, { stdio: 'ignore' });
   t.after(() => child.kill('SIGKILL'));

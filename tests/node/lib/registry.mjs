@@ -1,4 +1,4 @@
-/** An npm registry on the loopback interface that has some tarballs, and asks no other. */
+/** A minimal npm registry on loopback. It serves the given tarballs, and has no upstream. */
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { createReadStream } from 'node:fs';
