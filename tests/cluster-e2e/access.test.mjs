@@ -1,4 +1,4 @@
-/** Who is let in: tokens, tokens that change, and pages of other origins. */
+/** Access control of a cluster: tokens, token rotation, and pages of other origins. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import http from 'node:http';
@@ -35,7 +35,7 @@ e2e(
         const cache = world.client({ nodes, token, timeout: ENDLESS_TIMEOUT_MS });
         for (const error of await errors(cache)) {
           assert.equal(error.code, 'ERR_CACHE_QUORUM');
-          // Two refusals of three are enough: nobody waits for the third.
+          // Two rejections of three rule out a quorum, so the client need not wait for the third.
           const refusals = error.causes.filter(({ state }) => state === 'auth');
           const others = error.causes.filter(({ state }) => state === 'pending');
           assert.ok(refusals.length >= 2, JSON.stringify(error.causes));
@@ -111,7 +111,7 @@ for (const scheme of ['ws:', 'http:']) {
       await until('it is told that its token is over', told);
       const before = asked;
       current = 'new';
-      // The function is called with the next attempt to connect; calls before that fail.
+      // The `token` function is called on the next attempt to connect. Calls fail until then.
       await until('it is let in by the new token', () => cache.set('k', 3).catch(() => false));
       assert.ok(asked > before);
       assert.equal(await cache.get('k'), 3);

@@ -1,4 +1,6 @@
-/** Clients whose clocks are an hour off, among others. */
+/**
+ * Clock skew: clients whose clocks are an hour ahead or behind share a cluster with correct ones.
+ */
 import assert from 'node:assert/strict';
 
 import { Load } from '../lib/cluster/load.mjs';
@@ -21,7 +23,7 @@ e2e('clients whose clocks are an hour off read and write correctly', {}, async (
     told.failures.map(({ line }) => line),
     [],
   );
-  // Each kind of client has read what each other has written.
+  // Each of the three groups of clients has read values from all three groups.
   const pairs = new Set();
   for (const { line } of told.calls) {
     const found = /^(\d+) .* hit v(\d+)-/.exec(line);

@@ -1,4 +1,7 @@
-/** What was wrong with the first cluster of this kind, written in Python: each of it is a test. */
+/**
+ * Quorums, deletes, TTLs, placement, limits and deserialization. Each test covers a defect of the
+ * first cluster of this kind, which was written in Python.
+ */
 import assert from 'node:assert/strict';
 
 import { version } from '../lib/cluster/resp.mjs';
@@ -8,19 +11,19 @@ import { letTimePass, until } from '../lib/wait.mjs';
 const HOUR_MS = 3_600_000;
 const HELLO = ['TC.HELLO', '1', '1'];
 
-/** Nodes behind proxies, of which `without` closes the way to some for a time. */
+/** Puts all nodes behind proxies, so that `without` can cut some of them off for a while. */
 async function divided(world) {
   const proxies = {};
   for (const id of world.nodes.keys()) proxies[id] = await world.proxy(id);
   return {
     nodes: world.addresses(proxies),
-    /** Does work of a client while nothing gets to some nodes. */
+    /** Runs `work` while no request reaches the nodes `ids`. */
     async without(ids, work) {
       ids.forEach((id) => proxies[id].hold('up'));
       try {
         return await work();
       } finally {
-        // What was sent meanwhile is lost with its connections.
+        // Reset the connections, so that the held requests are lost.
         for (const id of ids) proxies[id].disconnect({ withReset: true });
         ids.forEach((id) => proxies[id].release());
       }
@@ -28,13 +31,13 @@ async function divided(world) {
   };
 }
 
-/** Resolves when every node answers a client. A read of all fails with a link that is lost. */
+/** Resolves when every node answers a client. A read with `'all'` fails while any link is down. */
 function linked(cache) {
   const all = () => cache.getMany(['nobody'], { consistency: 'all' });
   return until('every node answers', () => all().catch(() => false));
 }
 
-/** Resolves when the life of a key is over on every node. One machine has one clock. */
+/** Resolves when a key has expired on every node. All of them use this machine's clock. */
 async function outlive(world, key) {
   const held = Object.values(await world.known(key)).filter(({ kind }) => kind === 'held');
   await until(`${key} has ended`, () => held.every(({ end }) => Date.now() > Number(end)));
@@ -57,7 +60,7 @@ e2e(
         const error = await call().then(assert.fail, (one) => one);
         assert.deepEqual([error.code, error.operation], ['ERR_CACHE_QUORUM', operation]);
         const why = Object.fromEntries(error.causes.map(({ node, state }) => [node, state]));
-        // The third is not waited for where it cannot help.
+        // Without `b` and `c` a quorum is impossible, so the client need not wait for `a`.
         assert.ok(why.b === 'open' && why.c === 'open' && error.received < 2, error.message);
       }
     }
@@ -75,14 +78,14 @@ e2e('the newest value wins, not that of the majority', {}, async (world) => {
     const others = ['a', 'b', 'c'].filter((other) => other !== id);
     await cache.set(id, 'old');
     await linked(cache);
-    // One replica takes it, two do not: that is no success.
+    // Only one replica gets this write, so it fails.
     const failing = without(others, () => cache.set(id, 'new', { timeout: 200 }));
     await assert.rejects(failing, { code: 'ERR_CACHE_QUORUM', indeterminate: true });
     await until('one holds it', async () => (await world.known(id))[id].value === 'new');
     const reader = world.client();
     assert.equal(await reader.get(id, 0, { consistency: 'all' }), 'new');
     for (let at = 0; at < 10; at++) assert.equal(await reader.get(id), 'new');
-    // An acknowledged one that one replica has missed.
+    // Now an acknowledged write, which one replica misses.
     await linked(cache);
     await without([id], () => cache.set(id, 'newer'));
     for (let at = 0; at < 10; at++) assert.equal(await reader.get(id), 'newer');
@@ -124,7 +127,7 @@ e2e('a delete is not undone by a node that has missed it', {}, async (world) => 
       await writer.set(key, 'value');
       await until('it is held by all', async () => (await world.known(key))[id].kind === 'held');
       assert.equal(await without([id], () => writer.delete(key)), true);
-      // Without its writer's memory nobody tells the node.
+      // Hints are in the writer's memory, so after it closes no hint reaches the node.
       if (!keepsHints) await writer.close();
       if (!keepsHints) assert.equal((await world.known(key))[id].kind, 'held');
       await linked(cache);
@@ -136,7 +139,7 @@ e2e('a delete is not undone by a node that has missed it', {}, async (world) => 
       const isTold = async () => (await world.known(key))[id].kind === 'dead';
       if (keepsHints) await until(`it is told of the delete of ${key}`, isTold);
     }
-    // Killed, it returns without the value, and takes an old one from nobody.
+    // After a kill, the node restarts without the value and rejects old versions of it.
     await cache.set(id, 'value');
     await world.signal(id, 'SIGKILL');
     await cache.delete(id);
@@ -172,7 +175,7 @@ e2e('read repair and hints keep the deadline of an entry', {}, async (world) => 
     });
     if (key === 'repaired') await writer.close();
     await linked(cache);
-    // A life that began again would end later.
+    // Let time pass, so that a restarted TTL would show as a later deadline.
     await letTimePass(5);
     await cache.getMany([key, short], { consistency: 'all' });
     await until(`${key} is on c`, async () => (await world.known(key)).c.kind === 'held');
@@ -190,14 +193,14 @@ e2e(
   { ids: ['a', 'b', 'c', 'd'] }, //
   async (world, t) => {
     const keys = Array.from({ length: 1_000 }, (_, at) => `key ${at}`);
-    /** Resolves with which of the nodes holds each key, as those nodes say. */
+    /** Writes all keys to the nodes `ids`, and resolves with a map from each key to its node. */
     const placed = async (ids, prefix) => {
       const cache = world.client({ nodes: world.addresses({}, ids), replicationFactor: 1 });
       const newest = async () => {
         await cache.setMany(keys.map((key) => [key, prefix]));
         return (await cache.getMany(keys)).get(keys[0]) === prefix;
       };
-      // Nodes take a moment to see that who knew others has gone.
+      // The nodes take a moment to notice that the client with another node list has closed.
       const isPlaced = () =>
         newest().catch((error) => {
           if (error.code !== 'ERR_CACHE_NODES') throw error;
@@ -210,7 +213,7 @@ e2e(
         answers.forEach((value, at) => value === prefix && holders.set(keys[at], id));
       }
       assert.equal(holders.size, keys.length);
-      // Who knows other nodes is let in when nobody is left that knows these.
+      // A client with another node list is accepted only after this one has closed.
       await cache.close();
       return holders;
     };
@@ -222,7 +225,7 @@ e2e(
       moved.every((key) => four.get(key) === 'd'),
       'a key moves between old nodes',
     );
-    // A quarter, give or take five deviations.
+    // Expect a quarter of the keys, give or take five standard deviations.
     assert.ok(moved.length > 180 && moved.length < 320, `${moved.length} move`);
     const others = await placed(['a', 'c', 'd'], 'others');
     const left = keys.filter((key) => four.get(key) !== 'b');
@@ -253,18 +256,18 @@ e2e('an oversized key or value is ERR_CACHE_TOO_LARGE', {}, async (world) => {
   assert.ok((await cache.get('whole', 0, { consistency: 'all' })) === whole);
   for (const value of [`${whole}v`, new Uint8Array((1 << 20) + 1)]) {
     await assert.rejects(cache.set('k', value), { ...tooLarge, name: 'CacheConnectionError' });
-    // It has been loaded, so its caller gets it.
+    // `getOrSet` cannot store the value, but still returns it.
     assert.equal(await cache.getOrSet('k', () => value), value);
   }
   assert.equal(await cache.get('k'), undefined);
-  // Many long ones at once share no frame that is too long.
+  // Concurrent large values must not be batched into a frame that is too long.
   const many = Array.from({ length: 20 }, (_, at) => [`many ${at}`, whole.slice(0, 900_000 + at)]);
   await cache.setMany(many);
   const read = await cache.getMany(many.map(([key]) => key));
   assert.ok(many.every(([key, value]) => read.get(key) === value));
 });
 
-/** Values that strangers could have written: the flags say how they are to be read. */
+/** Values that an attacker could have stored, as `[flags, bytes]`. The flags select the decoder. */
 const HOSTILE = {
   'pickle, which runs a command': [2, "cos\nsystem\n(S'touch /tmp/pwned'\ntR."],
   'a prototype': [2, '[{"__proto__":1},{"polluted":2},true]'],

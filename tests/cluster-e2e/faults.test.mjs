@@ -1,4 +1,4 @@
-/** One of three nodes is killed, stuck or cut off while 32 clients use them: nothing fails. */
+/** No call of 32 clients fails while one of three nodes is killed, frozen or partitioned. */
 import assert from 'node:assert/strict';
 
 import { HEDGING_CALLS, HEDGING_SHARE, Load, now } from '../lib/cluster/load.mjs';
@@ -6,7 +6,7 @@ import { e2e } from '../lib/cluster/world.mjs';
 import { freeze } from '../lib/servers/freeze.mjs';
 import { ENDLESS_TIMEOUT_MS, until } from '../lib/wait.mjs';
 
-/** Uses the nodes before, during and after a fault of `b`; the histories are right. */
+/** Runs clients before, during and after a fault of node `b`, and checks their history. */
 async function survive(world, t, name, { plan, fault, heal, isSilent = true }) {
   const load = await Load.start(world, name, plan);
   await load.calls(isSilent ? HEDGING_CALLS : 15);
@@ -40,7 +40,7 @@ async function survive(world, t, name, { plan, fault, heal, isSilent = true }) {
   );
 }
 
-/** The replicas know the same of each key; reading it of all has repaired what was missed. */
+/** Asserts that all replicas agree on each key after a read with `'all'` has repaired them. */
 async function assertConverged(world) {
   const cache = world.client();
   await world.warm();
@@ -56,7 +56,7 @@ async function assertConverged(world) {
 
 e2e('a node is killed by -9 and returns empty', {}, async (world, t) => {
   await survive(world, t, 'kill', {
-    // Each client goes on, and none waits for any part of its timeout.
+    // All clients must keep going, without waiting for any part of their timeout.
     isSilent: false,
     plan: { options: { timeout: ENDLESS_TIMEOUT_MS } },
     fault: () => world.signal('b', 'SIGKILL'),

@@ -1,4 +1,4 @@
-/** Nodes that answer nonsense, clients that say it, and lines on which it appears. */
+/** Invalid data from nodes, from clients, and injected into their connections. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import http from 'node:http';
@@ -14,7 +14,7 @@ import { until } from '../lib/wait.mjs';
 
 const noise = (random, length) => Uint8Array.from({ length }, () => random.below(256));
 
-/** Uses a cache; every operation succeeds. */
+/** Writes and reads `count` keys, and asserts that every call succeeds. */
 async function use(cache, prefix, count = 20) {
   for (let at = 0; at < count; at++) {
     await cache.set(`${prefix}:${at}`, { at });
@@ -22,7 +22,7 @@ async function use(cache, prefix, count = 20) {
   }
 }
 
-/** What an evil node says to every message. */
+/** The replies of a malicious node, which sends one kind of them for every message. */
 const ANSWERS = {
   noise: (random) => noise(random, 1 + random.below(3_000)),
   text: () => 'PONG\r\n',
@@ -90,7 +90,7 @@ e2e('a client survives a port at which no node is', { ids: ['a', 'b'] }, async (
   }
 });
 
-/** Returns a frame of a WebSocket; from a client, whose mask is zero. */
+/** Returns a binary WebSocket frame. A client's frame must be masked, and gets a mask of zeros. */
 function frame(payload, isMasked) {
   const mask = isMasked ? Buffer.alloc(4) : Buffer.alloc(0);
   const head = Buffer.from([0x82, (isMasked ? 0x80 : 0) | 126, 0, 0]);
@@ -109,7 +109,7 @@ e2e('garbage on the line costs the connection, which is replaced', {}, async (wo
       const bytes = {
         bytes: () => noise(random, 500).map((byte, at) => (at === 0 ? 0xff : byte)),
         frame: () => frame(Buffer.from('!garbage\r\n*-7\r\n'), to === 'node'),
-        // The length of 2⁶² bytes.
+        // A frame header that declares a length of 2⁶² bytes.
         huge: () => Uint8Array.of(0x82, to === 'node' ? 0xff : 0x7f, 0x40, ...Array(11).fill(0)),
       };
       const garbage = bytes[kind]();
@@ -125,7 +125,7 @@ e2e('garbage on the line costs the connection, which is replaced', {}, async (wo
   t.diagnostic(`${proxy.connections.length} connections`);
 });
 
-/** Resolves with the status that a node answers a body with, 0 if it hangs up. */
+/** Posts a body to a node, and resolves with the status, or with 0 if the connection closes. */
 async function post(url, headers, body) {
   const target = `${url.replace('ws:', 'http:')}/v1/frames`;
   const request = http.request(target, { method: 'POST', headers, agent: false });
@@ -159,7 +159,7 @@ e2e('a node survives clients that say garbage or too much', { ids: ['a'] }, asyn
     ]) {
       const client = await Client.open(url);
       client.socket.send(message);
-      // Noise may be the beginning of something, or a line that is no command.
+      // Random bytes may be an incomplete message or an unknown command, and keep the socket open.
       if (message.length > 5_000 || codes.length === 1) {
         assert.ok(codes.includes(await client.closed), `${message.slice(0, 20)}`);
       } else {

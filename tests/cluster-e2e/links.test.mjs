@@ -1,4 +1,4 @@
-/** Connections that are lost, and many answers under way at once. */
+/** Lost connections to nodes, and many concurrent requests on one connection. */
 import assert from 'node:assert/strict';
 
 import { e2e } from '../lib/cluster/world.mjs';
@@ -21,7 +21,7 @@ e2e('connections that are lost are replaced, one by one and all', {}, async (wor
   const random = new Random(world.seed);
   const { proxies, cache, isUp } = await behindProxies(world);
   for (let round = 0; round < 6; round++) {
-    // One of three is lost while much is under way: nobody is told.
+    // One of three connections is lost with many calls in flight, and none of them may fail.
     const proxy = proxies[IDS[round % 3]];
     const before = proxy.connections.length;
     const keys = Array.from({ length: 40 }, (_, at) => `${round}:${at}`);
@@ -43,7 +43,7 @@ e2e('connections that are lost are replaced, one by one and all', {}, async (wor
   const isReplaced = (id, at) => proxies[id].connections.length > counts[at];
   await until('all links are replaced', () => IDS.every(isReplaced) && isUp());
   assert.deepEqual(await cache.getEntry('5:1'), held, 'the nodes have forgotten nothing');
-  // Old connections are let go: one for each node is left.
+  // The old connections are closed, so that one is left for each node.
   await until('one connection to each is left', () =>
     Object.values(proxies).every(({ openConnections }) => openConnections.length === 1),
   );
@@ -75,12 +75,12 @@ e2e('each answer belongs to its key, whatever its size and delay', {}, async (wo
     const name = `${key} ${round}`;
     const write = cache.set(name, name);
     if (round % 4 === 3) {
-      // Those of 'all' fail, the others do not, and no answer is another's.
+      // Only reads with `'all'` may fail now, and no read may get another key's reply.
       proxies[random.pick(IDS)].disconnect();
     }
     for (const [at, result] of (await Promise.allSettled(reads)).entries()) {
       if (result.status === 'fulfilled') {
-        // One replica may not have it yet.
+        // A read with `'one'` may ask a replica that does not have the value yet.
         const isLate = kinds[at] === 'one' && result.value === undefined;
         assert.ok(isLate || result.value === values.get(asked[at]), `${kinds[at]} ${asked[at]}`);
       } else {

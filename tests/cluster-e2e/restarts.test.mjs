@@ -1,4 +1,4 @@
-/** All nodes lose their memory under load: what follows are misses and failures, no old values. */
+/** All nodes restart empty under load. That may cause misses and failures, but no stale values. */
 import assert from 'node:assert/strict';
 
 import { Load } from '../lib/cluster/load.mjs';
@@ -7,7 +7,9 @@ import { until } from '../lib/wait.mjs';
 
 const ALL = ['a', 'b', 'c'];
 
-/** Writes until the value is read back: the load clears the cache several times a second. */
+/**
+ * Writes until the value is read back, since the workload clears the cache several times a second.
+ */
 const untilHeld = (cache, key, value) =>
   until(`it holds ${key}`, async () => {
     await cache.set(key, value);
@@ -19,7 +21,7 @@ const untilHeld = (cache, key, value) =>
 e2e('all three nodes are restarted under load, at once and in a row', {}, async (world, t) => {
   const load = await Load.start(world, 'restarts', { clears: 0.004 });
   await load.calls(15);
-  // A value from before, which nobody writes again.
+  // This key is written only before the restart.
   const cache = world.client();
   await untilHeld(cache, 'old', 'value');
   await Promise.all(ALL.map((id) => world.signal(id, 'SIGKILL')));

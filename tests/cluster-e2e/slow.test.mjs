@@ -1,4 +1,4 @@
-/** A node that becomes slow: reads by a quorum of three wait for the other two. */
+/** A slow node, with and without hedging: quorum reads move to the other two nodes. */
 import assert from 'node:assert/strict';
 
 import { HEDGING_CALLS, Load, now } from '../lib/cluster/load.mjs';
@@ -45,7 +45,7 @@ e2e(
         [],
       );
       const extra = sum('hedges') / all.calls.length;
-      // A budget of 5 %, and what each of the 32 clients has at its start.
+      // Allow the hedging budget of 5 %, plus a margin of 10 hedges for each of the 32 clients.
       assert.ok(
         hedge ? extra <= 0.05 + 320 / all.calls.length : extra === 0,
         `${extra} extra sends`,
@@ -53,8 +53,8 @@ e2e(
       // A read asks two nodes, so fewer than half of the reads have waited for the late one.
       assert.ok(b < (a + b + c) / 4, `the nodes were asked ${a}, ${b} and ${c} times`);
     }
-    // On a busy machine all nodes are late, and nobody asks another because of one:
-    // tests/cluster/coordinator.rs counts them in a time of its own.
+    // On a busy machine all nodes are slow, so no client may hedge. tests/cluster/coordinator.rs
+    // counts hedges in virtual time.
     const isBusy = Math.max(told.false.p50, told.true.p50) > 20;
     assert.ok(isBusy || told.true.hedges > 0, 'nobody has hedged');
   },
