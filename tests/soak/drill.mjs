@@ -27,11 +27,11 @@ import { letTimePass } from '../lib/wait.mjs';
 
 const IDS = ['a', 'b', 'c'];
 const CLIENTS = 16;
-/** How many keys each loop writes. Nobody else writes them, and all loops read them. */
+/** How many keys each loop writes. A key has only one writer, but all loops read it. */
 const KEYS_PER_LOOP = 4;
 /** Keys that are written once, before the rolling restart, and read after it. */
 const RESTING_KEYS = Array.from({ length: 2_000 }, (_, at) => `resting:${at}`);
-/** How long a node is away, and how long one that is back runs before the next fault. */
+/** How long a node is down, and how long it runs again before the next fault. */
 const AWAY_MS = 3_000;
 const SETTLE_MS = 1_000;
 /** How long the clients may take to see a node that is back. */
@@ -51,7 +51,7 @@ class Node {
     this.#flags = ['--id', id, '--nodes', IDS.join(), '--listen', 'off', ...flags];
   }
 
-  /** Resolves when it listens. */
+  /** Starts the process, and resolves when it listens. */
   async start(at = this.at) {
     const stdio = ['ignore', 'ignore', 'pipe'];
     this.#child = spawn(this.#program, ['--ws', at, ...this.#flags], { stdio });
@@ -69,7 +69,7 @@ class Node {
     this.#child?.kill(name);
   }
 
-  /** Resolves when it has exited. */
+  /** Sends a signal, and resolves when the process has exited. */
   async end(signal) {
     this.signal(signal);
     const [code] = await once(this.#child, 'exit');
@@ -115,7 +115,7 @@ class Load {
     } catch (error) {
       this.firstError ??= error;
       this.counts.failed++;
-      // A call may fail without any I/O, and the timers of the drill have to run.
+      // A call may fail without any I/O, so yield to let the drill's timers run.
       await nextTurn();
       return undefined;
     } finally {
@@ -193,7 +193,7 @@ function faults(nodes, clients) {
   };
 }
 
-/** Resolves with the share of the resting keys that are hits. */
+/** Resolves with the hit rate of `RESTING_KEYS`. */
 async function restingShare(cache, load) {
   const values = await Promise.all(RESTING_KEYS.map((key) => load.count(cache.get(key))));
   return values.filter((value, at) => value === RESTING_KEYS[at]).length / values.length;

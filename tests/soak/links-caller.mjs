@@ -1,10 +1,11 @@
 /**
- * A program that calls a cache at a given rate, for links.mjs; benches/client.rs is its twin.
+ * A load generator for links.mjs, which calls a cache at a given rate. benches/client.rs does the
+ * same in Rust.
  *
- * Arguments: the kind of client, URLs with commas between them, and how many clients take turns. It
- * reads lines of two numbers: calls to begin a second, and how many may be under way. Ten times a
- * second it prints how many calls have succeeded and failed so far. To a message it replies with
- * its memory after a collection.
+ * Arguments: the kind of client, comma-separated URLs, and how many clients take turns. It reads
+ * lines of two numbers: calls to start per second, and how many may be in flight. Ten times a
+ * second it prints how many calls have succeeded and failed so far. It replies to an IPC message
+ * with its memory use after a garbage collection.
  */
 import { createInterface } from 'node:readline';
 

@@ -1,9 +1,10 @@
 /**
- * Every link with every fault: `cargo xtask soak links [--only PATTERN]`.
+ * Tests each kind of connection with each network fault, and under overload: `cargo xtask soak
+ * links [--only PATTERN]`.
  *
- * A caller with default options reaches its peer over a line (a `TcpProxy`). For a fault the
- * table has the seconds from its end until calls succeed and no new one fails. For a load it has
- * the calls that succeed a second. It ends with an error if a goal is missed.
+ * A caller with default options reaches its server over a line (a `TcpProxy`). For a fault, the
+ * table has the seconds from its end until calls succeed and no new one fails. For a workload, it
+ * has the successful calls per second. The program exits with an error if a goal is missed.
  *
  * A gateway is loaded as it is deployed: by many clients, and close to its engine. A single client
  * would limit its calls itself, and so hide how the gateway queues them.
@@ -19,7 +20,9 @@ import { letTimePass } from '../lib/wait.mjs';
 const [RECOVERY_GOAL_S, LOAD_GOAL, GROWTH_GOAL_MB] = [5, 0.9, 50];
 const [FAULT_MS, WATCH_MS, TIMEOUT_MS] = [12_000, 10_000, 1_000];
 const [SETTLE_MS, LOAD_MS, ENDLESS] = [3_000, 5_000, 1e9];
-/** The callers and lines of loads. The narrower line keeps 500 sockets from using up the CPU. */
+/**
+ * The callers and lines of the workloads. Less bandwidth keeps 500 sockets from using up the CPU.
+ */
 const FAR = { clients: 1, delayMs: 50, bytesPerMs: 500, underWay: 150 };
 const CROWDED = { clients: 500, delayMs: 1, bytesPerMs: 100, underWay: 30 };
 
@@ -29,7 +32,7 @@ const { Native } = await import('../lib/servers/native.mjs');
 const { NatsServers } = await import('../lib/servers/nats-servers.mjs');
 const { PROGRAMS, RedisServers } = await import('../lib/servers/redis-servers.mjs');
 
-/** Starts a peer. `stops` gets what ends it; the result is the port that callers want. */
+/** Each starts a server, adds its clean-up to `stops`, and resolves with the port for callers. */
 const PEERS = {
   async node(stops, flags) {
     const native = await Native.start({ flags });
@@ -50,7 +53,7 @@ const PEERS = {
 const gatewayTo = (stops, url) => PEERS.node(stops, ['--engine', url]);
 const at = (scheme, port) => `${scheme}://127.0.0.1:${port}`;
 
-/** What stands behind the lines, one function for each line. */
+/** The servers behind the proxies: one start function for each proxy. */
 const BEHIND = {
   nodes: ['a', 'b', 'c'].map((id) => (stops) => PEERS.node(stops, ['--id', id])),
   gateway: [async (stops) => gatewayTo(stops, at('redis', await PEERS.redis(stops)))],
@@ -59,7 +62,7 @@ const BEHIND = {
   natsWebSocket: [(stops) => PEERS.nats(stops, 'webPort')],
 };
 
-/** By name: the caller, its kind of client, the scheme at the lines, and what is behind them. */
+/** For each link: the caller, its kind of client, the proxies' URL scheme, and their servers. */
 const LINKS = {
   'JavaScript to nodes, WebSocket': ['js', 'nodes', 'ws', BEHIND.nodes],
   'JavaScript to nodes, fetch': ['js', 'nodes', 'http', BEHIND.nodes],
@@ -84,7 +87,10 @@ const FAULTS = {
   replaced: (line) => line.silence('up', 'down'),
 };
 
-/** Returns the paths of the Rust caller and of the server. The line is the limit, not the CPU. */
+/**
+ * Builds the Rust caller and the server, and returns their paths. Debug builds suffice, since
+ * bandwidth is the limit, not the CPU.
+ */
 function build() {
   const words = 'build --quiet --features node,redis,nats --bin tidecache-node --bench client';
   const output = execFileSync('cargo', [...words.split(' '), '--message-format=json'], {
@@ -127,13 +133,13 @@ async function retainedBy(child) {
   return (heapUsed + external) / 2 ** 20;
 }
 
-/** New connections lead to another peer, which resets the old ones when it hears of them. */
+/** Points a proxy at another server. Like that server, it resets old connections when they send. */
 function leadTo(line, port) {
   line.target = port;
   for (const { client } of line.openConnections) client.on('data', () => client.resetAndDestroy());
 }
 
-/** Runs `work` with a caller, its lines and its peers, all its own. */
+/** Runs `work` with a new caller, new proxies and new servers, and stops them afterwards. */
 async function withLink([language, kind, scheme, behind], clients, work) {
   const stops = [];
   try {
@@ -176,7 +182,10 @@ async function recovery(fault, { ticks, offer, lines, replace }) {
   return (Math.max(firstSuccess.time, lastFailure.time - TIMEOUT_MS) - mendedAt) / 1000;
 }
 
-/** Resolves with the rate that fits a narrow line, those at 1, 3 and 10 times it, and growth. */
+/**
+ * Resolves with the call rate that a limited bandwidth allows, the throughput at 1, 3 and 10 times
+ * that rate, and the growth of memory.
+ */
 async function loads({ delayMs, bytesPerMs, underWay }, { ticks, offer, lines, megabytes }) {
   for (const { up, down } of lines) {
     Object.assign(up, { delayMs, bytesPerMs });
@@ -190,7 +199,7 @@ async function loads({ delayMs, bytesPerMs, underWay }, { ticks, offer, lines, m
     const last = ticks.at(-1);
     return (1000 * (last.succeeded - first.succeeded)) / (last.time - first.time);
   };
-  // Callers who wait for their answers offer what fits.
+  // With a limit on the calls in flight, the throughput is the rate that the line allows.
   const fits = await rateAt(5_000, underWay);
   const rates = [await rateAt(fits), await rateAt(3 * fits), await rateAt(10 * fits)];
   const before = await megabytes();
