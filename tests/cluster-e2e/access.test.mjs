@@ -82,7 +82,7 @@ e2e(
 
 for (const scheme of ['ws:', 'http:']) {
   e2e(
-    `a token that has changed is asked for again by ${scheme}`,
+    `the token function is called again after a rotation, over ${scheme}`,
     { options: { tokens: ['old'] } },
     async (world) => {
       const nodes = world.addresses().map(({ id, address }) => ({

@@ -189,7 +189,7 @@ e2e('read repair and hints keep the deadline of an entry', {}, async (world) => 
 });
 
 e2e(
-  'another node takes its share of the keys and moves no others',
+  'an added node takes its share of the keys, and no other keys move',
   { ids: ['a', 'b', 'c', 'd'] }, //
   async (world, t) => {
     const keys = Array.from({ length: 1_000 }, (_, at) => `key ${at}`);

@@ -54,7 +54,7 @@ async function assertConverged(world) {
   }
 }
 
-e2e('a node is killed by -9 and returns empty', {}, async (world, t) => {
+e2e('no call fails while a node is killed and restarts empty', {}, async (world, t) => {
   await survive(world, t, 'kill', {
     // All clients must keep going, without waiting for any part of their timeout.
     isSilent: false,
@@ -65,7 +65,7 @@ e2e('a node is killed by -9 and returns empty', {}, async (world, t) => {
   await assertConverged(world);
 });
 
-e2e('a node is stuck (SIGSTOP) and goes on', {}, async (world, t) => {
+e2e('no call fails while a node is frozen with SIGSTOP and resumes', {}, async (world, t) => {
   await survive(world, t, 'stuck', {
     fault: () => world.signal('b', 'SIGSTOP'),
     heal: () => world.signal('b', 'SIGCONT'),

@@ -71,7 +71,7 @@ e2e('a client survives a node that answers garbage', { ids: ['a', 'b'] }, async 
   t.diagnostic(`${Object.keys(ANSWERS).length} kinds of garbage`);
 });
 
-e2e('a client survives a port at which no node is', { ids: ['a', 'b'] }, async (world) => {
+e2e('a client survives a port that is not a node', { ids: ['a', 'b'] }, async (world) => {
   const random = new Random(world.seed);
   const server = net.createServer((socket) => {
     socket.on('error', () => undefined);
@@ -98,7 +98,7 @@ function frame(payload, isMasked) {
   return Buffer.concat([head, mask, payload]);
 }
 
-e2e('garbage on the line costs the connection, which is replaced', {}, async (world, t) => {
+e2e('a connection is replaced after garbage is injected into it', {}, async (world, t) => {
   const random = new Random(world.seed);
   const proxy = await world.proxy('c');
   const cache = world.client({ nodes: world.addresses({ c: proxy }) });
@@ -137,7 +137,7 @@ async function post(url, headers, body) {
   return answered.catch(() => 0);
 }
 
-e2e('a node survives clients that say garbage or too much', { ids: ['a'] }, async (world, t) => {
+e2e('a node survives invalid and oversized messages', { ids: ['a'] }, async (world, t) => {
   const random = new Random(world.seed);
   const { url, port } = world.nodes.get('a');
   const cache = world.client();

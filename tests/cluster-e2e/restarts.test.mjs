@@ -18,7 +18,7 @@ const untilHeld = (cache, key, value) =>
     return read === value;
   });
 
-e2e('all three nodes are restarted under load, at once and in a row', {}, async (world, t) => {
+e2e('no read is stale after all nodes restart, together or in turn', {}, async (world, t) => {
   const load = await Load.start(world, 'restarts', { clears: 0.004 });
   await load.calls(15);
   // This key is written only before the restart.

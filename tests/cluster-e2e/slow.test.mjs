@@ -13,7 +13,7 @@ async function readsByNode(world) {
 }
 
 e2e(
-  'a node that is half a second late costs neither failures nor many reads',
+  'a node with a delay of 500 ms gets few reads, and causes no failures',
   {},
   async (world, t) => {
     const told = {};

@@ -61,7 +61,7 @@ const isRefused =
   };
 
 describe(
-  'clients of one cluster have to look for a key in the same places',
+  'the clients of one cluster must agree on the nodes that hold each key',
   { concurrency: 4 },
   () => {
     for (const [kind, start] of Object.entries(KINDS)) {
@@ -115,7 +115,7 @@ describe(
         assert.equal(await fewer.set('other', 1), true);
       });
 
-      test(`${kind}: of clients that begin at once one is let in, and none reads old values`, async (t) => {
+      test(`${kind}: one of two racing node lists wins, and no read is stale`, async (t) => {
         const { client } = await begin(t, start, 5);
         const clients = ['n', 'x'].map((name) => client(name));
         const failed = [0, 0];
@@ -181,7 +181,7 @@ describe(
       await assert.rejects(client('n', { epoch: 2 }).get('k'), isRefused('was told x0,x1,x2'));
     });
 
-    test('ids that are addresses, or named twice, are refused', () => {
+    test('node ids that are addresses or duplicates are rejected', () => {
       for (const nodes of [['ws://a:1'], ['a', 'a'], [''], 'a,b', [1]]) {
         assert.throws(() => new CacheNode({ nodes }), { code: 'ERR_CACHE_INVALID_ARGUMENT' });
       }

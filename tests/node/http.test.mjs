@@ -121,7 +121,7 @@ test('response headers repeat nothing of a request', () =>
     assert.doesNotMatch(smuggled, /tidecache_/);
   }));
 
-test('tokens open their scope, and appear in no response or log', () =>
+test('tokens allow only their scope, and appear in no response or log', () =>
   withNative(configured(), async (native) => {
     const status = async (token, method, key, body) =>
       (await native.fetch(`/v1/kv/${key}`, { method, body, headers: token && bearer(token) }))

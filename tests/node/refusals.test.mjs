@@ -24,7 +24,7 @@ test('a TTL above the largest is refused with the flag to raise it', () =>
     assert.match(await put.text(), expected);
   }));
 
-test('a client of a cluster names that flag too, also in its first call', () =>
+test('the error of a cluster client names --max-ttl, even in its first call', () =>
   withNative({ flags: PATIENT }, async (native) => {
     for (const node of [native.ws, native.http]) {
       const cache = newCache({ nodes: [node], maxTtl: '30d' });
@@ -92,7 +92,7 @@ test('a pipeline may be longer than a value, and one long value fails alone', ()
     assert.match(wire.text, /^HTTP\/1\.1 413 [^]*longer than 10 MiB together/);
   }));
 
-test('clients of a cluster hear that they were given the address of another protocol', () =>
+test('a cluster client reports that its address is for another protocol', () =>
   withNative({}, async (native) => {
     const api = await Native.start({ flags: ['--ws', 'off'] });
     try {

@@ -109,7 +109,7 @@ test('counters are exact in all 64 bits', () => {
   return same(texts.flatMap((text) => counts.flatMap((count) => sum(text, count))));
 });
 
-test('a rate limit begins its time with the first request only', () =>
+test('a rate limiter sets its TTL only on the first request', () =>
   same([
     ...['INCR r', 'EXPIRE r 60 NX', 'TTL r', 'INCR r', 'EXPIRE r 70 NX', 'TTL r', 'EXPIRE r 50 GT'],
     ...['EXPIRE r 70 GT', 'TTL r', 'EXPIRE r 80 LT', 'EXPIRE r 40 LT', 'TTL r', 'EXPIRE r 45 XX'],

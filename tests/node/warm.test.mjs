@@ -150,7 +150,7 @@ for (const [what, why, flags, spoil] of [
     assert.equal(fs.existsSync(file), false);
   });
 
-test('the start and --check refuse what is no state file of theirs, and leave it', async (t) => {
+test('the start and --check reject a foreign or newer state file, and keep it', async (t) => {
   const { folder, file, start } = place(t);
   await saveOne(start);
   const newer = fs.readFileSync(file).fill(2, 8, 9);
@@ -204,7 +204,7 @@ test('a node that cannot save says so and ends with a failure', async (t) => {
   await until('it says so', () => /the next start will be empty/.test(native.lines.at(-1)));
 });
 
-test('files of others with the names of the lock and the partial file are left', async (t) => {
+test('foreign files with the names of the .lock and .tmp files are kept', async (t) => {
   const { file, start } = place(t);
   // The node's own lock is empty, or one zero.
   for (const [ending, text] of [

@@ -104,7 +104,7 @@ async function open(t, name) {
 }
 
 describe(
-  'a silent connection is replaced, and no failed write follows',
+  'an unresponsive connection is replaced, and a failed write is not sent later',
   { concurrency: true },
   () => {
     for (const name of Object.keys(LINKS)) {
@@ -120,7 +120,7 @@ describe(
   },
 );
 
-test('a connection that carries a slow answer for the program is kept', async (t) => {
+test('a connection is kept while it carries a slow reply for the application', async (t) => {
   const check = async (name) => {
     const { cache, lines } = await open(t, name);
     const [[line], text] = [lines, 'x'.repeat(10_000)];
@@ -149,7 +149,7 @@ test("the program's subscriptions under Sentinel outlast a silent connection", a
   await until('the message is heard', () => heard.includes('after'));
 });
 
-test('a burst is sent at once; calls that find no room wait in their order', async (t) => {
+test('a burst is pipelined, and calls beyond the limit are queued in order', async (t) => {
   const { cache, lines } = await open(t, 'ioredis');
   const [line] = lines;
   line.holdExisting('down');
@@ -163,7 +163,7 @@ test('a burst is sent at once; calls that find no room wait in their order', asy
   assert.doesNotMatch(line.sent, /late/);
 });
 
-test('an answer counts that has arrived while the event loop was blocked', async (t) => {
+test('a call does not time out if its reply arrived while the event loop was blocked', async (t) => {
   const cache = onRedis(t, LIBRARIES.ioredis.single(redis.port));
   await cache.set('k', 1);
   // After this, the event loop runs its timers before it reads any socket.

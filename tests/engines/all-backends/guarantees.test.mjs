@@ -256,7 +256,7 @@ rule('a batch loads its free keys while another client loads the rest', async ({
   assert.deepEqual([await two.get('a'), await one.get('c')], ['one', 'two']);
 });
 
-rule('a load that takes longer than a lease is the only one', async ({ caches }) => {
+rule('a loader runs only once, even if it takes longer than a lease', async ({ caches }) => {
   const all = await caches(3);
   let runs = 0;
   const loader = async () => {
@@ -273,7 +273,7 @@ rule('a load that takes longer than a lease is the only one', async ({ caches })
 });
 
 rule(
-  'a loaded value undoes nothing that any client did during the load',
+  'a loaded value does not overwrite any change that was made during the load',
   async ({ isEngine, minTtlMs, caches }) => {
     const [one, two] = await caches(2);
     const changes = {
@@ -505,7 +505,7 @@ rule('an aborted signal ends the waiting, and close ends the cache', async ({ ca
 });
 
 rule(
-  'an engine keeps entries without an end, and refuses the options of nodes',
+  'an engine stores entries without a TTL, and rejects the options for nodes',
   async ({ hasToken, open, caches }) => {
     const [cache] = await caches(1);
     await cache.set('endless', 1, Infinity);

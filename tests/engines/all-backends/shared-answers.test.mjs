@@ -229,7 +229,7 @@ describe('a random program gets the answers of a TTLCache', { concurrency: 3 }, 
   }
 });
 
-describe('so does one with fresh, keys, long keys and values of 2 MB', () => {
+describe('answers equal a TTLCache with fresh, keys, long keys and values of 2 MB', () => {
   for (const backend of longer(KINDS, BACKENDS).filter(canList)) {
     test(backend.name, async (t) => {
       const clients = await Clients.of(t, backend);

@@ -95,7 +95,7 @@ test('values are limited to 1 MiB with their header, for commands and HTTP', asy
   assert.equal((await (await native.fetch('/v1/kv/k')).text()).length, (1 << 20) - 20);
 });
 
-test('HTTP: an entry has a tag, an age and conditions', async (t) => {
+test('HTTP: an entry has an ETag and a max-age, and obeys preconditions', async (t) => {
   const { native, redis } = await started(t);
   const at = '/v1/kv/user%3A1';
   const status = async (method, headers = {}) =>
@@ -193,7 +193,7 @@ test('a gateway reports that its engine is down, and recovers after its restart'
   });
 });
 
-test('an engine that is away at the start is no reason not to start', async (t) => {
+test('a gateway starts even if its engine is down', async (t) => {
   const redis = await RedisServers.start(PROGRAMS.redis);
   t.after(() => redis.stop());
   await redis.servers[0].stop();

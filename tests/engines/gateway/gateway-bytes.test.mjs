@@ -54,7 +54,7 @@ test('a gateway describes its engine in TC.ENGINE, and rejects TC.HELLO', async 
   assert.match(refused.text, /^UNSUPPORTED .*gateway.*redisEngine\(\{ url \}\)/);
 });
 
-test('a node without an engine says so', (t) =>
+test('a node without an engine answers gateway commands with an error', (t) =>
   withNative({}, async (native) => {
     const client = await open(t, native);
     const commands = [['TC.ENGINE', 1], ['TC.FETCH', 'k'], ['TC.WATCH', 'ON'], ['TC.WIPE']];
@@ -64,7 +64,7 @@ test('a node without an engine says so', (t) =>
     assert.equal(await one(client, 'SET', 'k', 'v'), 'OK');
   }));
 
-test('a server with a client of its own shares all values with it', async (t) => {
+test('a cache with a direct Redis client shares all values with the gateway', async (t) => {
   const { native, client } = await start(t, 'shared:');
   const { client: library, end } = LIBRARIES.ioredis.single(redis.port);
   const cache = newCache({
@@ -195,7 +195,7 @@ test('two hundred commands at once are answered in their order', async (t) => {
   many.forEach((answer, at) => assert.equal(answer, `v${at % 2}`));
 });
 
-test('a body whose answers fill several frames is answered, and nobody waits', async (t) => {
+test('an HTTP request whose replies fill several frames is answered in full', async (t) => {
   const { native, client } = await start(t, 'frames:');
   const value = 'x'.repeat(600_000);
   assert.equal(await one(client, 'SET', 'k', value), 'OK');
@@ -215,7 +215,7 @@ test('a body whose answers fill several frames is answered, and nobody waits', a
   assert.equal(await one(client, 'GET', 'k'), value);
 });
 
-test('commands about one key act in their order, scripts known or not', async (t) => {
+test('commands for one key run in order, even if Redis has not cached the scripts', async (t) => {
   const { client } = await start(t, 'turns:');
   for (let round = 0; round < 5; round++) {
     await one(client, 'SET', 'k', 'before');
@@ -242,7 +242,7 @@ test('a command with many keys keeps its place in a pipeline', async (t) => {
   assert.deepEqual(gone, [null, null]);
 });
 
-test('changes are pushed with numbers, whoever made them', async (t) => {
+test('TC.WATCH pushes numbered invalidations for the changes of any client', async (t) => {
   const { native, client } = await start(t, 'watch:');
   const other = await open(t, native);
   await one(other, 'HELLO', 2);

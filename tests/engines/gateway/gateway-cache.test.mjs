@@ -209,7 +209,7 @@ test('calls reject, and never miss, while the engine is down', async (t) => {
   await assert.rejects(cache.set('k', 2), { code: 'ERR_CACHE_CONNECTION' });
 });
 
-test('tokens: a wrong one is ERR_CACHE_AUTH, one of a scope opens its keys', async (t) => {
+test('a wrong token is ERR_CACHE_AUTH, and a scoped token allows its keys', async (t) => {
   const native = await startGateway(of('redis', servers.ports), {
     env: { TIDECACHE_TOKENS: 'opens-all' },
   });
@@ -275,7 +275,7 @@ test('connect() rejects if the URL leads to a plain node or to no server', async
   }
 });
 
-test('many keys at once, and more bytes than a frame', async (t) => {
+test('batches work with many keys, and with more bytes than fit a frame', async (t) => {
   const pairs = Array.from({ length: 600 }, (_, at) => [`k${at}`, 'x'.repeat(5000) + at]);
   for (const url of [gateway.ws, gateway.http]) {
     const cache = open(t, { url, prefix: 'many:' });

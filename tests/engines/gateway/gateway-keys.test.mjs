@@ -76,20 +76,20 @@ test('MSET, MGET, EXISTS, SCAN and DEL reach each of 1,100 keys in NATS', async 
   await exceedBatches(t, `nats://127.0.0.1:${servers.servers[0].port}/keys`);
 });
 
-test('one server of Redis', async (t) => {
+test('SCAN, UNLINK and SELECT through a gateway to one Redis', async (t) => {
   const servers = await RedisServers.start(PROGRAMS.redis);
   t.after(() => servers.stop());
   await live(t, `redis://127.0.0.1:${servers.port}`);
   assert.equal(await servers.servers[0].ask('EXISTS', 'a[b]*:page:298'), '1');
 });
 
-test('a cluster of Redis', async (t) => {
+test('SCAN, UNLINK and SELECT through a gateway to a Redis Cluster', async (t) => {
   const servers = await RedisServers.cluster(PROGRAMS.redis);
   t.after(() => servers.stop());
   await live(t, `redis+cluster://127.0.0.1:${servers.ports[0]}`);
 });
 
-test('NATS', async (t) => {
+test('SCAN, UNLINK and SELECT through a gateway to NATS', async (t) => {
   const servers = await NatsServers.start();
   t.after(() => servers.stop());
   await live(t, `nats://127.0.0.1:${servers.servers[0].port}/keys`);

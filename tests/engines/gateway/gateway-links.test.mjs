@@ -63,7 +63,7 @@ describe('a gateway', { concurrency: true }, () => {
     assert.deepEqual(await reads, ['before', null, null]);
   });
 
-  test('is unhealthy while any master is silent, serves the others, and follows', async (t) => {
+  test('is unhealthy while a master hangs, serves the others, and fails over', async (t) => {
     const cluster = await own(t, RedisServers.cluster(PROGRAMS.redis));
     const { native, client } = await connected(t, of('redis+cluster', [cluster.ports[1]]));
     // The second master is the only seed, and has the slot of {c}; the first has that of {b}.
@@ -103,7 +103,7 @@ describe('a gateway', { concurrency: true }, () => {
     assert.equal(await writing, 'OK');
   });
 
-  test('passes over a silent sentinel, with their password and a database', async (t) => {
+  test('skips an unresponsive sentinel, and uses a sentinel password and a database', async (t) => {
     const [master] = (await own(t, RedisServers.start(PROGRAMS.redis))).servers;
     const lines = [`sentinel monitor main 127.0.0.1 ${master.port} 1`, 'requirepass hush-hush'];
     const start = async () => (await own(t, RedisServers.start(PROGRAMS.redis, lines))).servers[0];

@@ -92,7 +92,7 @@ const RULES = {
     assert.doesNotMatch(network.leaf.lines.join(''), /maximum payload/i);
   },
 
-  async 'a mirror that is behind, or of an earlier bucket, is not believed'(t, open, bucket) {
+  async 'reads ignore a mirror that lags, or mirrors an earlier bucket'(t, open, bucket) {
     const [stream, mirror] = [`KV_${bucket}`, `mirror-${bucket}`];
     await network.addBucket(bucket);
     const leaf = await open(network.leaf);
@@ -116,7 +116,7 @@ const RULES = {
     }
   },
 
-  async 'a client of a leaf node allows direct reads where they are off'(t, open, bucket) {
+  async 'a client of a leaf node turns on allow_direct if it is off'(t, open, bucket) {
     await network.addBucket(bucket, { allow_direct: false, max_age: 200 * 24 * HOUR * 1e6 });
     const { config } = await network.api(`STREAM.INFO.KV_${bucket}`);
     const leaf = await open(network.leaf);
@@ -167,7 +167,7 @@ const RULES = {
     }
   },
 
-  async "an account's limits are told at connect, and a bucket within them works"(t, open) {
+  async "connect reports an account's limits, and a bucket within them works"(t, open) {
     const limited = (maxBytes) =>
       open(network.hub, { user: 'limited', ...(maxBytes && { maxBytes }) });
     await assert.rejects((await limited()).connect(), /max bytes/);

@@ -61,13 +61,13 @@ async function live(t, servers, engine, kill) {
   assert.ok(!told.some(([id, state]) => id.endsWith(`:${victim.port}`) && state === 'up'));
 }
 
-test('a cluster of three masters, one of which ends by kill -9', async (t) => {
+test('a gateway fails over when a master of a Redis Cluster is killed', async (t) => {
   const servers = await RedisServers.cluster(PROGRAMS.redis);
   const hosts = servers.ports.slice(0, 3).map((port) => `127.0.0.1:${port}`);
   await live(t, servers, `redis+cluster://${hosts.join(',')}`, () => servers.killMaster());
 });
 
-test('a master under Sentinel, which ends by kill -9', async (t) => {
+test('a gateway fails over when a master under Sentinel is killed', async (t) => {
   const servers = await RedisServers.sentinel(PROGRAMS.redis);
   const hosts = servers.ports.slice(2).map((port) => `127.0.0.1:${port}`);
   const [master, replica, ...sentinels] = servers.servers;

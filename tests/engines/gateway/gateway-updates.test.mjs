@@ -46,7 +46,7 @@ const RULES = {
     assert.equal(new Set([...formers, await one(clients[0], 'GET', 'swap')]).size, 101);
   },
 
-  async 'a command that keeps the lifetime undoes no change of it'([first, ...others]) {
+  async 'a command that keeps the TTL does not undo a TTL change'([first, ...others]) {
     const keeping = [['INCR'], ['APPEND', '0'], ['SET', '1', 'KEEPTTL']];
     const changes = [['EXPIRE', 600], ['PERSIST'], ['GETEX', 'EX', 600], ['GETEX', 'PERSIST']];
     for (const round of range(24)) {
@@ -60,7 +60,7 @@ const RULES = {
     }
   },
 
-  async 'a condition on the lifetime is met once, and GETDEL returns a value once'(clients) {
+  async 'a condition on the TTL is met once, and GETDEL returns a value once'(clients) {
     await one(clients[0], 'SET', 'once', 'v');
     const met = await repeated(clients, 1, (who) => ['EXPIRE', 'once', 600 + who, 'NX']);
     assert.deepEqual(met.filter(Boolean), [1]);
@@ -82,7 +82,7 @@ const RULES = {
     await Promise.all([count(a), count(b), until('the counter begins anew', () => isOver)]);
   },
 
-  async 'whatever removes a key keeps the load under way from being stored'([loader, other]) {
+  async 'any removal of a key keeps a running load from being stored'([loader, other]) {
     const fill = (ticket) => one(loader, 'TC.FILL', 'k', wrapped('old').bytes, -1, ticket);
     const guard = async (client) => Buffer.from(await one(client, 'TC.GUARD', 'k'), 'latin1');
     for (const removal of [

@@ -54,7 +54,7 @@ test('the standard commands act on the engine, behind the header that all engine
   assert.equal(await say('FLUSHDB\r\nGET a\r\n', '$-1\r\n'), '+OK\r\n$-1\r\n');
 });
 
-test('a pipeline is answered in its order, whatever comes first', async () => {
+test('a pipeline is answered in order, whichever command finishes first', async () => {
   const count = 3000;
   const lines = [];
   const expected = [];
@@ -102,7 +102,7 @@ test('the TC commands support conditions, TTLs and leases', async () => {
   await client.close();
 });
 
-test('HTTP: entries as resources, with conditions that the engine decides', async () => {
+test('HTTP: entries are resources, and the engine checks preconditions', async () => {
   const put = (key, body, headers = {}) =>
     gateway.fetch(`/v1/kv/${key}`, { method: 'PUT', body, headers });
   const stored = await put('r', 'one', { 'cache-control': 'max-age=3600' });
@@ -133,7 +133,7 @@ test('HTTP: entries as resources, with conditions that the engine decides', asyn
   assert.match(told[3].error, /unknown command/);
 });
 
-test('a watching connection hears what others write, below its prefix only', async () => {
+test('TC.WATCH pushes the writes of other clients, only below the prefix', async () => {
   const client = await Client.open(gateway.ws);
   client.send('TC.WATCH', 'ON');
   // An invalidation of all keys may be pushed before the `OK`.

@@ -116,7 +116,7 @@ test('connect rejects an existing bucket with unsuitable settings', async (t) =>
   }
 });
 
-test('a full bucket makes room, first what was stored first', async (t) => {
+test('a full bucket evicts its oldest entries first', async (t) => {
   const store = storeOf(t, { bucket: 'full', maxBytes: 100_000, storage: 'memory' });
   const large = new Uint8Array(10_000);
   for (let at = 0; at < 50; at++) await store.put(`k${at}`, large, HOW, signal());
@@ -127,7 +127,7 @@ test('a full bucket makes room, first what was stored first', async (t) => {
   );
 });
 
-test('tokens open the server, and their lack is an error that does not tell them', async (t) => {
+test('a token logs in, and an authentication error does not show it', async (t) => {
   const closed = await NatsServers.start({ more: 'authorization { token: "s3cret" }' });
   t.after(() => closed.stop());
   const open = (token) => natsEngine({ servers: closed.urls, bucket: 'b', token })[STORE];
@@ -174,7 +174,7 @@ test('a failed first connection is an error, and the next call tries again', asy
   assert.equal(await store.read('k', signal()), undefined);
 });
 
-test('a write under way on a connection that dies is an error at once', async (t) => {
+test('a write in flight rejects immediately when its connection dies', async (t) => {
   const one = await NatsServers.start();
   t.after(() => one.stop());
   const store = natsEngine({ servers: one.urls, bucket: 'b' })[STORE];

@@ -279,7 +279,7 @@ test('read rejects with a serialization error for a foreign value', async (t) =>
   assert.ok(Math.abs(remainingMs - HOUR - 90_000) < slackMs, `${remainingMs}`);
 });
 
-test('the largest value passes', async (t) => {
+test('the largest allowed value is stored and read', async (t) => {
   const store = storeOf(t);
   const engine = natsEngine({ servers: servers.urls, bucket: 'x' });
   const largest = 'x'.repeat(engine.capabilities.maxValueBytes - 20);

@@ -52,7 +52,7 @@ test('concurrent compareAndSet calls of all client libraries lose no update', as
   assert.equal(await caches[0].get('count'), 240);
 });
 
-test('a master ends by kill -9 under load', async (t) => {
+test('every client library recovers when a master is killed under load', async (t) => {
   const redis = await RedisServers.cluster(PROGRAMS.redis);
   t.after(() => redis.stop());
   const keys = Array.from({ length: 12 }, (_, at) => `k${at}`);

@@ -78,7 +78,7 @@ for (const library of Object.keys(LIBRARIES)) {
     assert.equal(await cache.get('text'), 1);
   });
 
-  test(`${library}: clear removes what is below the prefix, as it is written`, async (t) => {
+  test(`${library}: clear matches the prefix literally, not as a pattern`, async (t) => {
     const cache = open(t, library, { prefix: `${library}-[a*]?:` });
     await server.ask('SET', `${library}-a:k`, 'of another');
     await server.ask('SET', `${library}-[ab]x:k`, 'of another');

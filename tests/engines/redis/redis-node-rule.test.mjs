@@ -179,7 +179,7 @@ for (const [kind, library] of longer([PAIRS[2]], PAIRS)) {
   });
 }
 
-test('a namespace more than there is room for raises the floor of all keys', async () => {
+test('clearing more namespaces than fit raises the version floor of all keys', async () => {
   const { ask } = register('redis');
   const first = told((await ask()).bytes);
   const answer = twin(first.floor - DRIFT_MS);

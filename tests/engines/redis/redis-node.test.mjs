@@ -269,7 +269,7 @@ test('after all servers restart from snapshots, old keys miss and writes work', 
   await until('the first cache is back', async () => (await cache.get('k')) === 'new');
 });
 
-test('a replica takes nothing, and begins anew when it is promoted', async (t) => {
+test('a Redis replica is unusable as a node, and is reset when promoted', async (t) => {
   const world = await World.start(t);
   const [a, b] = world.servers;
   const cache = world.cache();
@@ -317,7 +317,7 @@ test('a full server rejects writes and serves reads, or evicts if it has a polic
   }
 });
 
-test('a higher epoch is taken from the first client that has it; others are refused', async (t) => {
+test('servers adopt the higher epoch of a client, and reject older clients', async (t) => {
   const world = await World.start(t);
   const old = world.cache();
   await old.connect();

@@ -81,7 +81,7 @@ async function beginMove(tag, from, to) {
   return () => Promise.all([from, to].map((one) => one.cluster('SETSLOT', slot, 'STABLE')));
 }
 
-test('commands go to the master of their key at once, whatever the settings', async () => {
+test('commands reach the master of their key without a redirect, with any settings', async () => {
   // Without an offline queue, ioredis tries any master until the right one is connected.
   await each(async (cache) => Promise.all(TAGS.map((tag) => cache.get(tag))));
   await Promise.all(masters.map((master) => master.config('RESETSTAT')));

@@ -97,7 +97,7 @@ for (const [library, list] of Object.entries(SETTINGS)) {
     const name = `${library} with ${JSON.stringify(settings).replace(/\{\}/, '…')}`;
     const prefix = `${library}-${at}:`;
 
-    test(`${name} is an engine`, async () => {
+    test(`${name} works with redisEngine`, async () => {
       const engine = redisEngine({ client: connecting(library, settings), prefix });
       const cache = cacheOf({ engine, near: new TTLCache({ maxSize: 10 }) });
       await useAsAnyCache(cache);
@@ -118,7 +118,7 @@ for (const [library, list] of Object.entries(SETTINGS)) {
       });
     });
 
-    test(`${name} is a node`, async () => {
+    test(`${name} works with redisNode`, async () => {
       // All tests share one prefix, since a new one accepts no writes for `maxDrift`.
       const nodes = [newRedisNode({ client: connecting(library, settings), maxEntries: 64 })];
       const cache = cacheOf({ nodes });
@@ -144,7 +144,7 @@ for (const [library, list] of Object.entries(SETTINGS)) {
   });
 }
 
-test('timeouts may have fractions, and be longer than timers are', async () => {
+test('timeout may be fractional, or longer than the limit of setTimeout', async () => {
   const backends = [
     () => ({ engine: redisEngine({ client: clientOf('ioredis'), prefix: 'timeouts:' }) }),
     () => ({ engine: redisEngine({ url: gateway.ws, prefix: 'timeouts:' }) }),
@@ -203,7 +203,7 @@ test('a read behind a paused write of the same connection waits with it', async 
   assert.ok([1, 2].includes(await cache.get('behind')));
 });
 
-test('a server that knows no flags of scripts is read without them', async () => {
+test('reads work on a server that does not support script flags', async () => {
   const client = clientOf('node-redis');
   const send = client.sendCommand.bind(client);
   let refused = 0;

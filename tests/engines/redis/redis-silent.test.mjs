@@ -118,7 +118,7 @@ for (const [name, library] of Object.entries(LIBRARIES)) {
   });
 }
 
-test('a server that is stuck (SIGSTOP) is listened to again when it goes on', async (t) => {
+test('invalidations resume after a server was frozen with SIGSTOP', async (t) => {
   const stuck = await RedisServers.start(PROGRAMS.redis);
   const [server] = stuck.servers;
   const fire = holdTimers(t);
