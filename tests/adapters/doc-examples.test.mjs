@@ -50,7 +50,7 @@ const runnable = examples.filter(({ reason }) => reason === undefined);
 await rm(folder, { recursive: true, force: true });
 await write(folder, { 'run.mjs': RUNNER, 'dist/index.html': '<!doctype html><head></head>' });
 
-test('each example runs and gives what it says, or names a reason after no-run', async (t) => {
+test('each example has its documented results, or a reason after no-run', async (t) => {
   const all = [wrong, ...runnable];
   for (const example of all) {
     await write(folder, { [`${example.name}.mjs`]: await moduleOf(example) });

@@ -70,7 +70,7 @@ for (const name of ['TTLCache', 'a namespace', 'LRUCache']) {
   });
 }
 
-test('zone.js, by which Angular waits for a page, sees no timer of a cache that holds something', async () => {
+test('the zone.js of Angular sees no pending timer of a cache with entries', async () => {
   await write(project, {
     'zone.mjs': `import 'zone.js';
 const { TTLCache } = await import('tidecache');

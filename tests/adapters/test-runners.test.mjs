@@ -86,7 +86,7 @@ function contract({ load, test, expect }) {
     await cache.close();
   });
 
-  test('a policy of HTTP says what may be stored', async () => {
+  test('CachePolicy reports whether a response is storable', async () => {
     const { CachePolicy } = await load('tidecache/http');
     const request = { url: 'http://a.test/', method: 'GET', headers: {} };
     const response = { status: 200, headers: { 'cache-control': 'max-age=60' } };

@@ -27,7 +27,7 @@ IDBObjectStore.prototype.add = function (...words) {
 addEventListener('message', ({ data, ports: [port] }) => data === 'writes' && port.postMessage(writes.size));
 `;
 
-test('responses that come together are recorded together', async () => {
+test('a burst of responses shares its journal transactions', async () => {
   const page = await browser.newPage();
   await page.goto(site.url);
   await page.evaluate(() => globalThis.started);

@@ -80,7 +80,7 @@ test('a database that the browser has closed is opened again', () =>
     assert.deepEqual(found, [200, 200]);
   }));
 
-test('a database that was deleted is made anew', () =>
+test('a deleted database is recreated', () =>
   visit(async (page) => {
     site.answer = validated;
     await get(page, '/a');

@@ -36,7 +36,7 @@ async function visit(answer, work) {
 /** Resolves when the worker has finished its pending writes. */
 const settled = (page) => page.evaluate(() => globalThis.ask('stats'));
 
-test('an image is validated by its tag, and not fetched again', async () => {
+test('an image is revalidated with its ETag, and not downloaded again', async () => {
   const tags = [];
   const answer = ({ headers }, pathname) => {
     if (pathname !== '/image') return undefined;
@@ -133,7 +133,7 @@ test('a short body that was longer while compressed is stored', async () => {
   });
 });
 
-test('an opaque response is no answer to a request that wants to read it', async () => {
+test('an opaque response is not served to a request that needs to read it', async () => {
   const headers = { 'access-control-allow-origin': '*' };
   const answer = (_, pathname) =>
     pathname === '/allowed/open' ? { headers, body: 'open' } : undefined;

@@ -31,7 +31,7 @@ const get = (url, init = {}) =>
     init,
   );
 
-test('Firefox: a response is stored, and a part is cut from it', async () => {
+test('Firefox: a response is stored, and a range is served from it', async () => {
   const first = await get('/first/a');
   assert.equal(first.said, 'tidecache;fwd=uri-miss;fwd-status=200;stored;detail=CacheFirst');
   await page.evaluate(() => globalThis.ask('stats'));

@@ -66,7 +66,7 @@ async function hammer([until, urls, life, seed]) {
   return outcome;
 }
 
-test(`${KILLS} kills leave nothing corrupt and nothing older than it says`, async () => {
+test(`${KILLS} kills cause no corrupt or expired response`, async () => {
   const chance = new Random(seed);
   site.answer = (_, response, pathname) => {
     if (!/^\/(data|first)\//.test(pathname)) return false;

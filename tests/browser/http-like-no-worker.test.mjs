@@ -71,7 +71,7 @@ for (const [strategy, file] of [
   ['new CacheFirst()'],
   ['new NetworkFirst()', 'http-lite.js'],
 ])
-  test(`redirected files find their neighbours, online and offline: ${strategy}`, async (t) => {
+  test(`redirected files resolve relative URLs, also offline: ${strategy}`, async (t) => {
     const other = await serve(t, { '/moved': { to: '/data' }, '/data': 'data' });
     const files = {
       '/app': '<link rel="stylesheet" href="/a.css"><script type="module" src="/a.js"></script>',
@@ -191,7 +191,7 @@ for (const [what, sandbox, before] of [
     limited('Module', 'all[0].byteLength > 4096') + limited('Instance', 'all[1]'),
   ],
 ])
-  test(`the cache stores and forgets in ${what}`, async (t) => {
+  test(`the cache stores and invalidates responses in ${what}`, async (t) => {
     const script = await bundle(`import { CacheFirst, createCache } from 'tidecache/http';
       self.run = async (url) => {
         const cache = createCache();

@@ -191,7 +191,7 @@ test('apps of one origin, and versions that install, keep their files', async (t
   assert.deepEqual(await storedIn(site.page), files.sort());
 });
 
-test('other content fails the installation, while the changes of hosts do not', async (t) => {
+test('wrong content fails the installation, but rewrites by the host do not', async (t) => {
   const site = await visit(t);
   const [first, second] = [version(1), version(2)];
   await site.install(first);
@@ -310,7 +310,7 @@ test('an update removes the copies of its old pages that routes have stored', as
 });
 
 for (const release of ends(RELEASES)) {
-  test(`the files of ${release} are taken over offline, and it can return`, async (t) => {
+  test(`the precache of ${release} is reused offline, and a rollback works`, async (t) => {
     const site = await visit(t);
     const old = { worker: await bundle(releasedFile(release, 'http.js')), entry: plain };
     const files = version(1);

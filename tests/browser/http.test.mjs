@@ -79,7 +79,7 @@ row({ ...inChromium, name: 'without a network the page loads again, and what it 
   }),
 );
 
-test('a new version of the worker brings its files and removes the old ones', () =>
+test('a new version of the worker precaches its files and removes the old ones', () =>
   visit(async (page) => {
     site.version = '2';
     await page.evaluate(async () => {
@@ -104,7 +104,7 @@ test('a new version of the worker brings its files and removes the old ones', ()
     assert.equal(bodies, 3);
   }));
 
-test('two tabs that ask at once make one request', () =>
+test('concurrent fetches of two tabs share one request', () =>
   visit(async (page, context) => {
     const other = await context.newPage();
     await open(other);
@@ -190,7 +190,7 @@ test('a renewed API key keeps the offline data of a browser', () =>
     assert.equal((await get(page, '/data/a', { headers: { 'x-api-key': 'new' } })).body, seen.body);
   }));
 
-test('a part is cut from the stored body, as a video asks for it', () =>
+test('a Range request, as for a video, is served from the stored body', () =>
   visit(async (page) => {
     const body = Buffer.from(Array.from({ length: 300_000 }, (_, at) => 65 + (at % 26)));
     site.answer = (_, response, pathname) => {
@@ -364,7 +364,7 @@ test('a purge finds what another tab has stored since, hundreds of responses', (
     assert.equal(await page.evaluate(() => globalThis.cache.purge({ prefix: '/data/' })), 301);
   }));
 
-test('when the browser has no room, responses go on and entries make room', () =>
+test('over the storage quota, responses are still served and entries are evicted', () =>
   visit(async (page, context) => {
     const client = await context.newCDPSession(page);
     const body = Buffer.alloc(400_000, 'x');

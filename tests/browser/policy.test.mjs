@@ -73,7 +73,7 @@ test('tidecache/js works under a policy that forbids WebAssembly', async () => {
   assert.deepEqual(await inPage('/strict.html', run), EXPECTED);
 });
 
-test("a policy with 'wasm-unsafe-eval' is all that it takes", async () => {
+test("'wasm-unsafe-eval' in the CSP is enough to run the package", async () => {
   const outcome = await inPage('/allowed.html', async () => (await import('/contract.js')).outcome);
   assert.deepEqual(outcome, EXPECTED);
 });

@@ -42,7 +42,7 @@ const TOOLS = [
 ];
 for (const { runtime, program, args, before } of TOOLS) {
   for (const file of ['app.mjs', 'app.cjs']) {
-    test(`${runtime} keeps bytes, ${file}`, async () => {
+    test(`tidecache/bytes works in ${runtime}, ${file}`, async () => {
       const permissions = file === 'app.cjs' ? before : [];
       const printed = await run(program, [...args, ...permissions, file], { cwd: project });
       assert.deepEqual(lastJson(printed), EXPECTED);
@@ -50,7 +50,7 @@ for (const { runtime, program, args, before } of TOOLS) {
   }
 }
 
-test(`workerd ${WORKERD.version} keeps bytes`, async () => {
+test(`tidecache/bytes works in workerd ${WORKERD.version}`, async () => {
   const files = {
     'worker.js': 'worker.js',
     tidecache: 'node_modules/tidecache/workerd.js',

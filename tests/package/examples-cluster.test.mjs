@@ -65,7 +65,7 @@ function checkStory(text) {
 }
 
 for (const { version, program } of longer([NODES.at(-1)], NODES)) {
-  test(`three processes of Node ${version} outlive one of them, with ws`, async () => {
+  test(`the example survives a killed node in Node ${version}, with ws`, async () => {
     const text = await play(program, ['ws']);
     assert.match(text, /node a listens +ws:/);
     checkStory(text);

@@ -32,7 +32,7 @@ test('examplesOf finds code blocks, and requires a reason after no-run', () => {
   assert.throws(() => examplesOf(`${fence}js norun\na();\n${fence}`), /neither/);
 });
 
-test('a value that is as the text says passes, read or printed', async () => {
+test('an example passes if its value matches the claim, as parsed or printed', async () => {
   await runs('1 + 1; // => 2');
   await runs('const a = { b: [1] }; // => { b: [1] }');
   await runs("console.log(await 'c'); // => 'c'");
@@ -40,7 +40,7 @@ test('a value that is as the text says passes, read or printed', async () => {
   await runs('const e = () => {\n  undefined; // => undefined\n};\ne();');
 });
 
-test('a value that is not as the text says fails', async () => {
+test('an example fails if its value differs from the claim', async () => {
   await assert.rejects(runs('1 + 1; // => 3'), /gives 2, and the text says 3/);
   await assert.rejects(runs("const a = '1'; // => 1"), /gives '1'/);
   await assert.rejects(runs('console.log({ a: 1 }); // => { a: 1, b: 2 }'), /gives \{ a: 1 \}/);

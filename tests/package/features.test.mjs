@@ -108,7 +108,7 @@ async function silentBinaryen() {
   }
 }
 
-test('the oldest browsers are those that have all that the package uses', async () => {
+test('the minimum browser versions follow from the features in use', async () => {
   const language = await languageOf(inPackage('index.js'));
   const used = [];
   for (const name of ['core', 'bytes', 'http', 'client']) {
@@ -137,7 +137,7 @@ test('persist, channel and the distributed cache need no later language features
   }
 });
 
-test('a feature is seen where it is used and not where it is only named', async () => {
+test('a feature is detected where it is used, not where it is only mentioned', async () => {
   const sample = async (text) => {
     const file = path.join(project, 'sample.js');
     await writeFile(file, text);

@@ -89,7 +89,7 @@ test('the tarball installs the package and nothing else, without a registry', as
   );
 });
 
-test("README's first examples give in Node what they say", async () => {
+test("README's first examples have their documented results in Node", async () => {
   const lib = new URL('../lib/manual/expect.mjs', import.meta.url).href;
   const checks = `import { expectThrow, expectValue } from ${JSON.stringify(lib)};\n`;
   // This folder has neither Vite nor Redis; readme.mjs and tests/engines run those examples.
@@ -237,7 +237,7 @@ test("the worker of From Workbox routes requests and deletes only Workbox's cach
   assert.match(status, /^tidecache;fwd=/);
 });
 
-test('the line for other bundlers lets a waiting worker take over', async (t) => {
+test("the manual's SKIP_WAITING listener lets a waiting worker take over", async (t) => {
   const code = exampleWith(customWorker, 'SKIP_WAITING');
   const page = await openSite(t, { '/sw.js': { body: '// old' }, '/next.js': { body: code } });
   await install(page);

@@ -11,7 +11,7 @@ import { useRepository } from './lib/repository.mjs';
 
 const { folder, url, env } = useRepository('git');
 
-test("the manual's command builds the package from git and brings it alone", async () => {
+test("the manual's command builds the package from git, and installs nothing else", async () => {
   const app = path.join(folder, 'app');
   await write(app, {
     'package.json': '{ "name": "app", "private": true }',

@@ -115,14 +115,14 @@ for (const [what, args, says] of [
   ['a size of nothing', ['--generate', 'loop', '--sizes', '0'], /--sizes has `0`; pass whole/],
   ['nothing to replay', [], /nothing to replay: pass --traces DIR/],
 ]) {
-  test(`${what} is refused with what to do, and exit code 2`, () => {
+  test(`${what} gives an error with the remedy, and exit code 2`, () => {
     const { status, stderr } = run(...args);
     assert.match(stderr, says);
     assert.equal(status, 2);
   });
 }
 
-test('the log of a server is a trace, alone and in a folder', () => {
+test('a server log is accepted as a trace, alone or in a folder', () => {
   const ids = draw(2_000);
   const lines = ids.map((id) => `::1 - - [22/Nov/2026:09:00:00 +0000] "GET /${id} HTTP/1.1" 200 7`);
   const traces = folderOf('logs', { 'access.log': `${lines.join('\n')}\n` });
@@ -137,7 +137,7 @@ test('the log of a server is a trace, alone and in a folder', () => {
   assert.deepEqual([folder, file], [plain, plain]);
 });
 
-test('a damaged trace and a bad line are refused by name', () => {
+test('the error for a damaged trace or a bad line names it', () => {
   for (const [file, content, says] of [
     ['odd.u32', 'abcde', /odd\.u32: has 5 bytes/],
     ['bad.csv', 'key,weight\na,1\nb\n', /bad\.csv: line 3 is `b`/],

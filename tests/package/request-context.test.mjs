@@ -47,7 +47,7 @@ for (const [name, { program, version }, args] of [
   ['Deno', DENO, [...deno, '--v8-flags=--expose-gc']],
   ['Bun', BUN, ['run']],
 ]) {
-  test(`${name} ${version} frees finished requests, and sweeps in none`, async () => {
+  test(`${name} ${version} frees finished requests, and sweeps outside them`, async () => {
     const { listener, kept } = lastJson(await run(program, [...args, 'app.mjs'], { cwd: project }));
     assert.equal(listener, 'none');
     // The stack may still refer to a few.
@@ -64,7 +64,7 @@ const inWorkerd = (file) => {
   return askWorkerd(project, files, { requests: 2, flags: ['nodejs_compat'] });
 };
 
-test('workerd sweeps in no request', async () => {
+test('workerd sweeps outside any request context', async () => {
   assert.deepEqual(await inWorkerd('worker.js'), ['none', 'none']);
 });
 

@@ -120,7 +120,7 @@ async function* pieces(content, length = 997) {
 }
 
 for (const [name, [content, key]] of Object.entries(FORMS)) {
-  test(`${name} is read, and says what was taken for the key`, async () => {
+  test(`readRequests parses ${name}, and reports which part is the key`, async () => {
     const log = await readRequests(pieces(content), { name });
     assert.deepEqual(
       Array.from(log.ids, (id) => log.names[id]),
@@ -165,7 +165,7 @@ test('another column may be named, by its name or its number', async () => {
   await assert.rejects(unknown, /no column is called path; there are time, client, url/);
 });
 
-test('writes are no reads, and a log without requests is refused', async () => {
+test('readRequests skips writes, and rejects a log without requests', async () => {
   const log = `${COMMON('/a', 1)}\n${COMMON('/a', 2).replace('GET', 'POST')}\n${COMMON('/b', 3)}\n`;
   const { names, sizes } = await readRequests(pieces(log), { name: 'a.log' });
   assert.deepEqual(
@@ -178,7 +178,7 @@ test('writes are no reads, and a log without requests is refused', async () => {
   await assert.rejects(readRequests(pieces(' \n'), { name: 'a.log' }), /a\.log holds no requests/);
 });
 
-test('a cell in quotes may go on in the next piece, and a stray quote costs one line', async () => {
+test('a quoted cell may span chunks, and a stray quote loses only one line', async () => {
   const rows = `${lines((key) => `${quoted(key)},"a\nb"`)}`.repeat(20);
   const whole = await readRequests(pieces(`url,note\n${rows}`, 101), { name: 'a.csv' });
   assert.deepEqual([whole.ids.length, whole.skipped], [6_000, { writes: 0, others: 1 }]);
@@ -197,7 +197,7 @@ test('reading a log reports the column, the first keys and what was skipped', as
   );
 });
 
-test('reading a log warns if no key repeats, or if other columns would do', async () => {
+test('reading a log warns if no key repeats, or if the key column is a guess', async () => {
   const warningsOf = async (content, key) =>
     (await readRequests(pieces(content), { name: 'a.csv', key })).warnings.join();
   assert.match(await warningsOf(FORMS['timed.csv'][0], 'time'), /^No key repeats/);

@@ -20,7 +20,7 @@ const PROGRAMS = {
 };
 
 for (const [name, program] of Object.entries(PROGRAMS)) {
-  test(`an error is not buried under code: ${name}`, async () => {
+  test(`an uncaught error is printed without the source of the package: ${name}`, async () => {
     const said = await run(process.execPath, ['-e', program], { cwd: project }).then(
       () => assert.fail('it does not fail'),
       (error) => error.message,

@@ -200,7 +200,7 @@ function visit(url, { headers = {}, status = 200, fields = STORED, ms = 0 } = {}
   return { url, method: 'GET', headers, response, ms };
 }
 
-test('rare cases are the same without the shortcut, too', async () => {
+test('edge cases are the same without the shortcut, too', async () => {
   const asking = (control) => ({ headers: { 'cache-control': control } });
   const minute = { fields: { 'cache-control': 'max-age=60' } };
   const as = (cookie) => ({ ...minute, headers: { cookie } });

@@ -59,7 +59,7 @@ test('Apollo keeps responses and persisted queries in the cache', async () => {
   }
 });
 
-test('TTLs of every kind mean what Apollo says', async () => {
+test('positive, zero, null and negative TTLs work as Apollo defines them', async () => {
   let now = 1_000_000;
   const cache = apolloCache(new TTLCache({ defaultTtl: '1h', clock: { now: () => now } }));
   await cache.set('seconds', 'a', { ttl: 10 });

@@ -179,7 +179,7 @@ test('Keyv 5 and 6 store under the keys that they use in a Map', async () => {
   assert.deepEqual([...cache.sync.keys()], ['users:ada', 'users::ada']);
 });
 
-test('cache-manager keeps and wraps over it', async () => {
+test('cache-manager: get, set, del and wrap work with keyvStore', async () => {
   const cache = new TTLCache({ maxSize: 100 });
   const manager = createCache({ stores: [new Keyv({ store: keyvStore(cache) })] });
   let calls = 0;

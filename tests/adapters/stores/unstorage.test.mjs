@@ -60,7 +60,7 @@ test('the driver works with mount, prefixStorage and snapshots', async () => {
   assert.equal(cache.closed, false);
 });
 
-test('a TTL is in seconds; without one the cache has its own', async () => {
+test('a TTL is in seconds, and defaults to the TTL of the cache', async () => {
   const driver = unstorageDriver(makeCache());
   const storage = createStorage({ driver });
   await storage.setItem('short', 1, { ttl: 10 });

@@ -42,7 +42,7 @@ for (const release of RELEASES) {
     });
   }
 
-  test(`variants, users and parts that ${release} has stored stay apart`, async () => {
+  test(`variants, users and ranges that ${release} has stored stay apart`, async () => {
     const french = await only(`${BASE}/vary`, { headers: { 'accept-language': 'fr' } });
     const eve = await only(`${BASE}/user`, { headers: { authorization: 'Bearer eve' } });
     assert.deepEqual([french.status, eve.status], [504, 504]);

@@ -111,7 +111,7 @@ test('a dump of a newer version is refused with both versions, and nothing is lo
   assert.deepEqual([...lru.entries()], [['mine', 1]]);
 });
 
-test('responses of a newer version stay as they are, and memory takes their place', async () => {
+test('responses of a newer version are left unchanged, and the cache uses memory', async () => {
   const directory = stored(RELEASES[0], 'http');
   const of = (name) => path.join(directory, encodeURIComponent(`tidecache/${name}`));
   const journal = path.join(of('default'), 'journal.ndjson');

@@ -32,7 +32,7 @@ for (const status of [412, 416]) {
     ['HttpSemantics', { cache: 'force-cache' }],
     ['CacheFirst', { cache: 'default' }],
   ]) {
-    test(`${name}, ${init.cache}: a ${status} of 0.10.0 gives way to the file`, async () => {
+    test(`${name}, ${init.cache}: a ${status} of 0.10.0 is replaced by the file`, async () => {
       const directory = scratch();
       const before = await askTwice(released, directory, status, released.HttpSemantics);
       assert.deepEqual(before, [status, status, 1]);

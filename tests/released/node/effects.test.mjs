@@ -31,7 +31,7 @@ async function say(native, ...lines) {
   return wire.text;
 }
 
-test('a flag counts before a variable, and a variable before the file', async (t) => {
+test('a flag overrides a variable, and a variable overrides the config file', async (t) => {
   const lines = [
     `id = 'file'`,
     `epoch = 7`,

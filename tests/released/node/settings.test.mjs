@@ -83,7 +83,7 @@ function refused(lines) {
   return [...new Set(complaints)];
 }
 
-test('every value of a setting that a released version takes is taken', () => {
+test('every setting value of a released version is still accepted', () => {
   for (const [version, lists] of VERSIONS) {
     const whom = `who has set up tidecache-node ${version} cannot start it`;
     none(refused(lists('settings')), whom);
@@ -98,7 +98,7 @@ test('every value of a setting that a released version takes is taken', () => {
   }
 });
 
-test('every variable that a released version reads is read', () => {
+test('every environment variable of a released version is still read', () => {
   for (const [version, lists] of VERSIONS) {
     const variable = (line) => `TIDECACHE_${line.split(' = ')[0].toUpperCase()}`;
     // The server rejects an invalid value only if it reads the variable. Any text is a valid id, so
@@ -114,7 +114,7 @@ test('every variable that a released version reads is read', () => {
   }
 });
 
-test('every table of a token that a released version takes is taken', () => {
+test('every [[tokens]] table of a released version is still accepted', () => {
   for (const [version, lists] of VERSIONS) {
     const changed = lists('tokens').map((line) => {
       const table = filled(line.replaceAll(' | ', '\n'), FILES);

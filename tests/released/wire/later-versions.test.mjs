@@ -96,7 +96,7 @@ describe('future protocol versions', { concurrency: true }, () => {
     });
   });
 
-  test('a client names both versions where a node answers in another one', () => {
+  test('the error names both versions if a node replies with another protocol version', () => {
     const newer = (text) => text.replace(':1\r\n', ':2\r\n');
     return withRefused(newer, (cache) =>
       assert.rejects(cache.get('a'), /speaks version 2, the client 1; upgrade the older/),

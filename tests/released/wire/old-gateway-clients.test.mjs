@@ -24,7 +24,7 @@ test('a gateway answers clients of 0.1.0 as theirs did', async (t) => {
   const open = () => WAYS['a WebSocket'](gateway, tape.setup);
   const [client, other] = [await open(), await open()];
   await new Play(tape).through(client, other);
-  await t.test('a gateway tells newer clients both versions', async () => {
+  await t.test('a gateway rejects newer clients with both protocol versions', async () => {
     const refusal = await other.ask('*2\r\n$9\r\nTC.ENGINE\r\n$1\r\n2\r\n');
     assert.match(refusal, /^-UNSUPPORTED .* version 1 .* the client 2; upgrade the older\r\n$/);
   });
