@@ -102,8 +102,10 @@ describe(
         const admin = newCache({ nodes: localhost });
         t.after(() => admin.close());
         await assert.rejects(admin.get('k'), isRefused('localhost:', '127.0.0.1:'));
-        await assert.rejects(client('x').get('k'), isRefused('x0'));
+        // Nodes forget the list of an idle HTTP client after ten seconds, and admit the next client.
+        await admin.close();
         assert.equal(await shop.get('k'), 1);
+        await assert.rejects(client('x').get('k'), isRefused('x0'));
       });
 
       test(`${kind}: clients must match the node list that is set on the nodes`, async (t) => {
