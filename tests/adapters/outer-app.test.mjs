@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { describe, mock, test } from 'node:test';
+import { setImmediate } from 'node:timers/promises';
 
 import { deferred } from '../lib/tools.mjs';
 import { until } from '../lib/wait.mjs';
@@ -171,6 +172,7 @@ function testBackground(name) {
           const site = await siteInExpress(t, name, [outer], greeting(REFRESHED));
           await cause(site);
           assert.notEqual((await site.get(BOB)).body, 'ada', JSON.stringify(fields));
+          assert.equal(site.cache.stats().errors, 0);
         }
       }
     });
@@ -212,13 +214,13 @@ function testBackground(name) {
     assert.equal((await site.get()).isHit, true);
   });
 
-  test('a refresh uses the lifetime of Express, and stores no page without its session', async (t) => {
+  test('a refresh stores no page that lacks the session or the tenant of Express', async (t) => {
     const outer = (request, response, next) => {
-      request.user = request.headers.cookie;
+      request.user = request.headers.cookie ?? 'tenant';
       response.set({ 'cache-control': 'max-age=60, stale-while-revalidate=600', vary: 'Cookie' });
       next();
     };
-    const handler = (_, { user = 'guest' }) => [`${user} ${site.runs}`, {}];
+    const handler = (_, { user = 'nobody' }) => [`${user} ${site.runs}`, {}];
     const site = await siteInExpress(t, name, [outer], handler);
     for (const cookie of [undefined, 'ada']) {
       const headers = cookie && { cookie };
@@ -226,8 +228,9 @@ function testBackground(name) {
       site.now += 61_000;
       await site.get(headers);
       const { body, isHit } = await site.get(headers);
-      assert.equal(body.split(' ')[0], cookie ?? 'guest');
-      if (cookie === undefined) assert.deepEqual([body, isHit], ['guest 2', true]);
+      assert.equal(body.split(' ')[0], cookie ?? 'tenant');
+      // Only in Hono does a background request have that data, and so the lifetime of Express.
+      if (cookie === undefined) assert.equal(isHit, name.startsWith('Hono'));
     }
   });
 
@@ -272,6 +275,34 @@ function testBackground(name) {
         }
       }
     }
+  });
+
+  test("a 304's own Cache-Control counts even if it equals the default of Express", async (t) => {
+    const control = { 'cache-control': name.startsWith('Hono') ? 'max-age=0' : 'no-store' };
+    const handler = greeting({ ...REFRESHED, etag: '"1"' }, control);
+    const site = await siteInExpress(t, name, [setEarly(control)], handler);
+    await CAUSES.refresh(site);
+    assert.equal(site.runs, 2);
+    site.now += 1_000;
+    await site.get();
+    assert.equal(site.runs, 3, 'the page is not fresh again');
+  });
+
+  test('a stale page is sent and refreshed although its head waits for settled()', async (t) => {
+    const page = () => [`version ${site.runs}`, REFRESHED];
+    const site = await siteInExpress(t, name, [logger()], page);
+    await site.get();
+    site.now += 61_000;
+    site.beforeSend = () => {
+      site.beforeSend = undefined;
+      return site.cache.settled();
+    };
+    let stale;
+    void site.ask().then(({ body }) => (stale = body));
+    await until('the stale page is sent', () => stale);
+    await until('the refresh has begun', () => site.runs === 2);
+    await site.cache.settled();
+    assert.deepEqual([stale, (await site.get()).body, site.runs], ['version 1', 'version 2', 2]);
   });
 
   test('a 304 that Express has made private gives the stored page no field', async (t) => {
@@ -333,5 +364,28 @@ for (const [name, cacheOf] of Object.entries({
     const server = await serveHono(app);
     t.after(() => server.close().closeAllConnections());
     assert.equal((await ask(server.address(), '/')).body, '1 1');
+  });
+
+  test(`${name}: Hono's requests for the client's own URL stop waiting for its head`, async (t) => {
+    const inner = new Hono();
+    inner.get('/', cacheOf(inner), (context) => context.text('tea', 200, PUBLIC));
+    const app = new Hono();
+    app.get('/', async ({ env, req, text }) => {
+      logger()(env.incoming, env.outgoing, () => undefined);
+      const menu = async () => (await inner.request(req.url, {}, env)).text();
+      t.mock.timers.enable({ apis: ['setTimeout'] });
+      const both = menu().then(async (first) => `${first} ${await menu()}`);
+      for (let turn = 0; turn < 20; turn++) await setImmediate();
+      // The longer limits for waiting requests never pass.
+      t.mock.timers.tick(500);
+      t.mock.timers.reset();
+      return text(await both);
+    });
+    const server = await serveHono(app);
+    t.after(() => server.close().closeAllConnections());
+    let page;
+    void ask(server.address(), '/').then(({ body }) => (page = body));
+    await until('the page is sent', () => page);
+    assert.equal(page, 'tea tea');
   });
 }

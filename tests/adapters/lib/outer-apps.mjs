@@ -38,10 +38,15 @@ function inHono(site, cacheOf) {
     const [body, fields, status = 200] = await site.run(context.req.header(), incoming, outgoing);
     return context.body(body, status, fields);
   });
-  return need('@hono/node-server').getRequestListener(app.fetch);
+  return need('@hono/node-server').getRequestListener(async (request, env) => {
+    const response = await app.fetch(request, env);
+    await site.beforeSend?.();
+    return response;
+  });
 }
 
 async function inFastify(site, app, options) {
+  app.addHook('onSend', async () => void (await site.beforeSend?.()));
   app.get('*', options, async (request, reply) => {
     const [body, fields, status = 200] = await site.run(request.headers, request.raw, reply.raw);
     return reply.code(status).headers(fields).send(body);
@@ -52,7 +57,8 @@ async function inFastify(site, app, options) {
 
 /**
  * Resolves with a site whose `listener` is one of `INNER_APPS`. Its `now` is the time of
- * `responseCache`, and `runs` counts the calls of `handler`.
+ * `responseCache`, and `runs` counts the calls of `handler`. If `beforeSend` is set, each
+ * response waits for it.
  */
 export async function innerSite(name, handler) {
   const site = { now: Date.now(), runs: 0 };
