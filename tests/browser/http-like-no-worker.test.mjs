@@ -200,8 +200,9 @@ for (const [what, sandbox, before] of [
           await (await get(url, { method })).text();
           await cache.settled();
         }
-        // The cache divides the storage quota 100 ms after it starts.
-        await new Promise((resolve) => setTimeout(resolve, 150));
+        // The cache divides the storage quota after its first whole second without requests.
+        for (const ms of [1_000, 1_100]) await new Promise((resolve) => setTimeout(resolve, ms));
+        await cache.settled();
         const purged = await cache.purge({ url });
         await cache.close();
         return { ...cache.stats(), purged };
