@@ -234,6 +234,17 @@ function testBackground(name) {
     }
   });
 
+  test('a refresh does not take a CDN-Cache-Control from Express without its tenant', async (t) => {
+    const outer = (request, response, next) => {
+      request.tenant = 'acme';
+      response.set('cdn-cache-control', 'max-age=60, stale-while-revalidate=600');
+      next();
+    };
+    const site = await siteInExpress(t, name, [outer], (_, { tenant = 'nobody' }) => [tenant, {}]);
+    await CAUSES.refresh(site);
+    assert.deepEqual([site.runs, (await site.get()).body], [2, 'acme']);
+  });
+
   for (const [neighbour, outerOf] of Object.entries({
     Express: () => [setEarly({ 'x-powered-by': 'Express' })],
     morgan: () => [logger()],
@@ -278,14 +289,21 @@ function testBackground(name) {
   });
 
   test("a 304's own Cache-Control counts even if it equals the default of Express", async (t) => {
-    const control = { 'cache-control': name.startsWith('Hono') ? 'max-age=0' : 'no-store' };
-    const handler = greeting({ ...REFRESHED, etag: '"1"' }, control);
-    const site = await siteInExpress(t, name, [setEarly(control)], handler);
-    await CAUSES.refresh(site);
-    assert.equal(site.runs, 2);
-    site.now += 1_000;
-    await site.get();
-    assert.equal(site.runs, 3, 'the page is not fresh again');
+    const isHono = name.startsWith('Hono');
+    const control = { 'cache-control': isHono ? 'max-age=0' : 'no-store' };
+    const page = { ...REFRESHED, etag: '"1"' };
+    const throughNode = (headers, _, response) => {
+      if (headers['if-none-match']) response.setHeader('Cache-Control', control['cache-control']);
+      return greeting(page, {})(headers);
+    };
+    for (const handler of [greeting(page, control), ...(isHono ? [] : [throughNode])]) {
+      const site = await siteInExpress(t, name, [setEarly(control)], handler);
+      await CAUSES.refresh(site);
+      assert.equal(site.runs, 2);
+      site.now += 1_000;
+      await site.get();
+      assert.equal(site.runs, 3, 'the page is not fresh again');
+    }
   });
 
   test('a stale page is sent and refreshed although its head waits for settled()', async (t) => {
@@ -352,7 +370,7 @@ for (const [name, cacheOf] of Object.entries({
   routeCache: () => routeCache(new TTLCache()),
   responseCache: (app) => responseCache(app, createCache({ shared: true, storage: 'memory' })),
 })) {
-  test(`${name}: Hono's requests to itself do not wait for the client's head`, async (t) => {
+  test(`${name}: Hono's internal requests are cached without waiting for the outer response`, async (t) => {
     let runs = 0;
     const app = new Hono();
     app.get('/api/menu/', cacheOf(app), (context) => context.text(`${++runs}`, 200, PUBLIC));
@@ -366,7 +384,7 @@ for (const [name, cacheOf] of Object.entries({
     assert.equal((await ask(server.address(), '/')).body, '1 1');
   });
 
-  test(`${name}: Hono's requests for the client's own URL stop waiting for its head`, async (t) => {
+  test(`${name}: internal requests for the client's own URL wait only 500 ms for its headers`, async (t) => {
     const inner = new Hono();
     inner.get('/', cacheOf(inner), (context) => context.text('tea', 200, PUBLIC));
     const app = new Hono();
@@ -377,7 +395,7 @@ for (const [name, cacheOf] of Object.entries({
       const both = menu().then(async (first) => `${first} ${await menu()}`);
       for (let turn = 0; turn < 20; turn++) await setImmediate();
       // The longer limits for waiting requests never pass.
-      t.mock.timers.tick(500);
+      for (let ms = 0; ms < 500; ms++) t.mock.timers.tick(1);
       t.mock.timers.reset();
       return text(await both);
     });

@@ -62,7 +62,8 @@ async function inFastify(site, app, options) {
  */
 export async function innerSite(name, handler) {
   const site = { now: Date.now(), runs: 0 };
-  site.cache = createCache({ shared: true, storage: 'memory', clock: { now: () => site.now } });
+  const [clock, targets] = [{ now: () => site.now }, ['CDN-Cache-Control']];
+  site.cache = createCache({ shared: true, storage: 'memory', clock, targets });
   site.run = (...given) => {
     site.runs++;
     return handler(...given);
