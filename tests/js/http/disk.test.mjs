@@ -285,6 +285,8 @@ test('a purge reaches a relative directory after the working directory has chang
 if (process.platform !== 'win32') {
   for (const [what, deploy, left] of [
     ['renames', (app) => renameSync(app, `${app}.old`), ['app.old']],
+    // After that, `cwd()` returns the new name, as it always does in Deno.
+    ['moves', (app) => (renameSync(app, `${app}.old`), process.chdir('.')), ['app.old']],
     ['deletes', (app) => rmSync(app, { recursive: true }), []],
   ]) {
     test(`a relative directory does not bring back the app's folder if a deployment ${what} it`, async (t) => {
