@@ -232,7 +232,7 @@ async function checkInTurn(site, send) {
   assert.ok(runs <= site.processes.length + 1, `${runs} runs for 8 requests in turn`);
 }
 
-/** Requests that wait for each other may also meet the note of a load that stored nothing. */
+/** With overlapping requests, handlers may run for `NOTE_MS` after a load that stored nothing. */
 async function checkOverlapping(send) {
   const pauseMs = 250;
   const runsMax = (NOTE_MS + MESSAGES_MS) / pauseMs;

@@ -26,7 +26,7 @@ await ask(20);
 const { hits } = cache.stats();
 for (let at = 0; at < 20; at++) {
   globalThis.gc();
-  // In the next turns, Node closes any file handle that was garbage-collected, and warns.
+  // During this wait, Node closes any file handle that was garbage-collected, and warns.
   await turn();
   await turn();
 }

@@ -14,7 +14,7 @@ const warn = mock.method(console, 'warn', () => undefined);
 const ORDERS = 'https://api.test/orders';
 const MINUTE = { 'cache-control': 'max-age=60' };
 
-/** A cache before an API that answers with the value of the header `name`, or with `guest`. */
+/** A cache in front of an API that answers with the value of the header `name`, or `guest`. */
 function setUp({ fields = MINUTE, name = 'x-api-key', library = http, strategy, ...options } = {}) {
   const api = { fields, requests: 0, isDown: false };
   const fetch = async ({ headers }) => {

@@ -16,7 +16,7 @@ const { serveFiles } = await loadSource('http/worker/built-worker.ts');
 test.mock.method(console, 'warn', () => undefined);
 
 const ORIGIN = 'http://origin.test/';
-/** The time that the manual states. Each further wait of a request takes a tick of the timers. */
+/** The timeout from the manual, plus 10 ms: each further wait of a request takes a timer tick. */
 const WAIT_MS = 3_000 + 10;
 const STRATEGIES = ['CacheFirst', 'NetworkFirst', 'StaleWhileRevalidate', 'HttpSemantics'];
 const LISTED = 'app.js';
@@ -79,7 +79,7 @@ class Site {
   }
 }
 
-/** Lets one of the next calls fail: once, or until further notice with all of its name or API. */
+/** Fails a random upcoming call: once, or from then on all calls of the same name or API. */
 function injectFault(device, random, log) {
   const [fate, extent] = [random.pick(Object.keys(FATES)), random.pick(['once', 'name', 'API'])];
   let left = random.below(random.pick([3, 12, 40]));
@@ -146,7 +146,7 @@ async function search(device, random, log) {
   }
 }
 
-// After a kill the journal may have both, and only the body of the second.
+// After a kill, the journal may list both responses while only the second has a body.
 test('of two responses of one millisecond, the second is the newer', async () => {
   const { isNewer, newId } = await loadSource('http/storage/record.ts');
   const records = Array.from({ length: 50 }, () => ({ receivedAt: 1, id: newId('key', 1) }));

@@ -20,7 +20,7 @@ const { CacheFirst, createCache, HttpSemantics, NetworkFirst, StaleWhileRevalida
 const PAGE = 'http://origin.test/page';
 const navigation = () => Object.defineProperty(new Request(PAGE), 'mode', { value: 'navigate' });
 
-/** A worker's handler before a network that `answer`s with the number of each request. */
+/** A worker's handler. Its fake network calls `answer` with the number of each request. */
 function setUp(strategy, { answer = (count) => new Response(count), ...options } = {}) {
   new Browser().install();
   const requests = [];

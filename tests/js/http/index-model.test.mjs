@@ -1,4 +1,4 @@
-/** The indexes of responses against a `Map`. They reuse the slots and places of their victims. */
+/** Compares the response indexes with a `Map`. They reuse the slots of evicted entries. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 

@@ -1,4 +1,4 @@
-/** The hooks for keys and for failures, and which POST they turn into a query. */
+/** Plugin hooks for cache keys and failures, and when they make a POST cacheable. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
@@ -15,7 +15,7 @@ const keyed = (...hooks) => ({
 const byBody = async ({ request }) => `${request.url}?body=${await request.text()}`;
 const offline = () => Promise.reject(new TypeError('offline'));
 
-/** A cache before an API that answers with the body of a request and the number of its calls. */
+/** A cache in front of an API that answers with the request body and its call count. */
 function setUp() {
   let calls = 0;
   const headers = { 'cache-control': 'max-age=60' };

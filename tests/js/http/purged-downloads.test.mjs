@@ -10,7 +10,7 @@ const { CacheFirst, createCache, HttpSemantics } = await load('tidecache/http');
 const PAGE = 'https://news.test/front';
 const RENDER_MS = 100;
 
-/** A cache before an origin that needs `RENDER_MS` for a page. The page is its version. */
+/** A cache in front of an origin that takes `RENDER_MS` for a page, whose body is its version. */
 function setUp(Strategy, fields) {
   const site = { version: 1, renders: 0, renderMs: RENDER_MS, cache: createCache() };
   const headers = { 'cache-control': 'max-age=60', 'cache-tag': 'front', ...fields };

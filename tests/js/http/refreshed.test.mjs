@@ -1,4 +1,4 @@
-/** A request that follows the last byte of a response never gets the response before that. */
+/** Once a new response has been read to its end, no later request gets the previous response. */
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -1,4 +1,4 @@
-/** What a revalidation sends, which 304 confirms a response, and when `defaultTtl` asks for one. */
+/** Revalidation: its request headers, which 304 confirms a response, and `defaultTtl`. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 

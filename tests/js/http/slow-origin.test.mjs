@@ -1,4 +1,4 @@
-/** What `HttpSemantics` serves and stores while the origin is slow or fails. */
+/** `HttpSemantics` with a slow or failing origin: which responses it serves and stores. */
 import assert from 'node:assert/strict';
 
 import '../../lib/untracked.mjs';

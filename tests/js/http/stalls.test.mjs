@@ -23,7 +23,7 @@ function drawPlan(random, gapMs = 150 + random.below(800)) {
   return { gaps, originMs: 1000 + random.below(900), isBodySlow: random.happens(0.5) };
 }
 
-/** Resolves with a response of which the head or the body takes `ms`, unless `signal` aborts. */
+/** Resolves with a response whose headers or body take `ms`, unless `signal` aborts. */
 async function respond(signal, ms, { isBodySlow = false, cacheControl = 'max-age=600' } = {}) {
   const work = new Promise((resolve, reject) => {
     signal.throwIfAborted();

@@ -30,17 +30,17 @@ const SET_UPS = {
   'a plugin that refuses': { strategy: new http.CacheFirst(refusing) },
 };
 
-/** Returns the limits of a row that breaks the rule. */
+/** Returns looser limits for the combinations that are known to delay calls. */
 function exceptionsOf(setUp, kind) {
-  // Without `Content-Length`, each head may be that of a body that fits. So calls wait between a
-  // head and the byte that is too much.
+  // Without `Content-Length`, the headers do not show that a body is too large. So calls wait until
+  // the body exceeds the limit.
   if (kind === 'too large') return { delayedCalls: 20 };
   // Calls keep waiting for each other, so that a recovering origin gets only one request.
   if (kind === 'an outage' && SET_UPS[setUp].strategy === undefined) return { delayedCalls: 25 };
   // The same holds for a server's error that a plugin refuses.
   if (setUp === 'a plugin that refuses' && ['an outage', 'status 500'].includes(kind))
     return { delayedCalls: 30 };
-  // The keys replace each other's file before the 304 arrives. A warning names `partition`.
+  // The API keys overwrite each other's file before the 304 arrives. A warning names `partition`.
   if (kind === 'three API keys' && setUp === 'a directory')
     return { extraRequests: 20, delayedCalls: 20 };
   return {};

@@ -88,7 +88,7 @@ test('fetch warns once on a server when ten waits for one response have run out'
 });
 
 test('fetch also warns when ten waits for a head have run out', async (t) => {
-  // Each entry warns only once.
+  // Each entry point warns only once, so this test uses another one.
   const lite = await load('tidecache/http/lite');
   t.mock.timers.enable({ apis: ['setTimeout'] });
   const { mock } = t.mock.method(console, 'warn', () => {});

@@ -29,7 +29,7 @@ export async function onDevice(kind, work) {
 
 /** A folder, or the storage of a service worker. */
 class Device {
-  /** Gets a call's name, such as `caches.match`, and first argument; returns its fate, if any. */
+  /** Gets a call's name, such as `caches.match`, and first argument; returns its fault, if any. */
   decide = () => undefined;
   /** The option `storage` for caches. */
   storage = 'auto';
@@ -46,7 +46,7 @@ class Device {
     else this.#startBrowser();
   }
 
-  /** From now on, all calls whose names match have this fate. */
+  /** From now on, all calls whose names match `names` get the fault `fate`. */
   break(names, fate) {
     this.decide = (name) => names.test(name) && fate;
   }
@@ -112,7 +112,7 @@ class Device {
   }
 }
 
-/** Returns the part of IndexedDB that the response cache uses. `meet` decides on each call. */
+/** Returns a fake of the IndexedDB API that the response cache uses. `meet` injects faults. */
 function databases(meet) {
   const all = new Map();
   const open = (name) => {

@@ -15,7 +15,9 @@ export function test(name, work, options = () => ({})) {
     const driver = new MemoryDriver(rows);
     const [a, b] = [open(options(), driver), open()];
     a.on('error', ({ error }) => errors.push(error.code));
-    /** From now on, each write of a key with this ending first awaits `fate(write)`. */
+    /**
+     * From now on, each write of a key that ends in `ending` first awaits the fault `fate(write)`.
+     */
     const onWrite = (ending, fate) => {
       driver.before = (method, key, write) =>
         method === 'set' && key.endsWith(ending) && fate(write);
@@ -30,7 +32,7 @@ export function only(number, fate) {
   return () => ++calls === number && fate();
 }
 
-/** Returns a loader that adds the tag `t`, and then is `loader`. */
+/** Returns a loader that adds the tag `t`, and then calls `loader`. */
 export const addingTag = (loader) => (context) => {
   context.setOptions({ tags: ['t'] });
   return loader(context);

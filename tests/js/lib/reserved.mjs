@@ -1,4 +1,4 @@
-/** The entries that a distributed cache keeps for itself, such as markers and notes. */
+/** Reads the internal entries of a distributed cache, such as tag markers and load statuses. */
 import { loadReleased } from '../../lib/releases/releases.mjs';
 
 // Later versions of the client reject reserved keys.

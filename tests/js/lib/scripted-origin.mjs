@@ -32,7 +32,7 @@ export function bodyOf(...steps) {
   });
 }
 
-/** Returns a cache with its `events`, the number of `requests` to the origin, and calls of it. */
+/** Returns a cache with its `events`, its number of `requests` to the origin, and helpers. */
 export function start(options) {
   const events = [];
   const cache = createCache({ storage: 'memory', on: (event) => events.push(event), ...options });

@@ -24,7 +24,7 @@ export class VirtualPlatform {
     return this.#timers.size;
   }
 
-  /** Ends this turn, advances the time, and fires the timers that become due. */
+  /** Ends this turn of the event loop, advances the time, and fires the timers that are due. */
   advance(ms) {
     const end = this.now + ms;
     this.#endTurn();
@@ -43,7 +43,7 @@ export class VirtualPlatform {
     this.now = Math.max(this.now, end);
   }
 
-  /** Ends this turn and drops all timers, so that the next case starts without them. */
+  /** Ends this turn of the event loop, and drops all timers before the next test case. */
   reset() {
     this.#endTurn();
     this.#timers.clear();

@@ -358,7 +358,7 @@ const METHODS = {
   }),
   'LoaderContext.setOptions': entries(async (cache, options) => {
     const load = () => cache.getOrSet('k', ({ setOptions }) => (setOptions(options), 'v'));
-    // The first load of a client that adds tags is stored as a miss.
+    // A client's first load with an added tag does not lead to a hit, so this loads twice.
     await load().then(load);
   }),
   'Operations.set': Object.fromEntries(

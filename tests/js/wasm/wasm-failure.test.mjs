@@ -8,7 +8,7 @@ import { loadFresh } from '../../lib/package.mjs';
 
 const { CompileError, Instance, Module, compile } = WebAssembly;
 
-/** What engines throw under a Content-Security-Policy without `wasm-unsafe-eval`. */
+/** The error under a Content-Security-Policy without `wasm-unsafe-eval`. */
 const refusal = new CompileError("Refused to compile: 'wasm-unsafe-eval' is not allowed");
 
 const refusing = (constructor) =>

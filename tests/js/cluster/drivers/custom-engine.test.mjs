@@ -36,7 +36,7 @@ function delayNextSet(driver, ms) {
 function loseNextSet(driver, ms) {
   driver.set = (...words) => {
     delete driver.set;
-    // By then `driver.set` may be the trap for another write.
+    // By then `driver.set` may have been replaced to disturb another write.
     void elapse(ms).then(() => MemoryDriver.prototype.set.apply(driver, words));
     throw new Error('connection reset');
   };

@@ -40,7 +40,7 @@ function setUp(size, latency, options) {
   return { driver, cache, other, countMissing };
 }
 
-/** Declares a test on random pools. `keysFor(s)` are as many keys as one writes in `s` seconds. */
+/** Declares a test on random pools. `keysFor(s)` returns the keys for `s` seconds of writes. */
 function modelTest(name, work, options) {
   test(name, () =>
     forSeeds(longer(1, 40), (random) => {
@@ -103,7 +103,7 @@ virtualTest('invalidateTags and deleteMany remove 100 keys at a round trip of 80
 modelTest('a hit overtakes a burst of writes', async ({ cache, other, keysFor, ms, random }) => {
   await other.set('hot', 1);
   const burst = random.pick([BURSTS.set, BURSTS.getOrSet])(cache, keysFor(4));
-  // By then the driver has worked off the first window.
+  // By then the driver has finished the writes that were sent before the queue formed.
   await elapse(1500);
   assertBelow(await timeOf(() => cache.getOrSet('hot', assert.fail)), 5 * ms + 200);
   await burst;

@@ -11,7 +11,7 @@ const { redisEngine } = await loadFresh('redis.js');
 
 const HOUR = 3_600_000;
 
-/** Returns a client of node-redis that reads, sets and replaces. The marker of `t` is `token`. */
+/** Returns a fake node-redis client. It stores the tag marker of `t` under the key `token`. */
 function redisClient() {
   const rows = new Map();
   const nameOf = (key) => (/(token|tidecache:tt)$/.test(key) ? 'token' : String(key));

@@ -1,4 +1,7 @@
-/** Near copies of tag markers, when a gateway does not report that a tag was invalidated. */
+/**
+ * Near copies of tag markers (the stored versions of tags), when a gateway does not report that a
+ * tag was invalidated.
+ */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 

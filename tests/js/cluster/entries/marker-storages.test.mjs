@@ -1,4 +1,7 @@
-/** Tags on storages that would drop or refuse a marker: a full bucket of NATS, and new nodes. */
+/**
+ * Tag markers (the stored versions of tags) on storages that would drop or reject them: a full NATS
+ * bucket, and new nodes.
+ */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 
@@ -60,7 +63,7 @@ test(
   }),
 );
 
-/** Returns a client whose requests to a node are `around(send, text, id)`, and reach new nodes. */
+/** Returns a client whose requests pass through `around(send, text, id)`, also after restarts. */
 function clientWith(cluster, around) {
   const headers = { 'content-type': 'application/vnd.tidecache.resp3' };
   const nodes = [...cluster.nodes.keys()].map((id) => {

@@ -1,4 +1,7 @@
-/** Tags whose markers are written late, by two clients at once, or not at all. */
+/**
+ * Tag markers (the stored versions of tags) that are written late, by two clients concurrently, or
+ * not at all.
+ */
 import assert from 'node:assert/strict';
 
 import '../../../lib/untracked.mjs';

@@ -89,8 +89,9 @@ test('a marker outlives each of many entries that are written at once', async ({
 test("setMany keeps the last pair of a key after another client's writes", async ({ a, b }) => {
   await Promise.all([a.connect(), b.connect()]);
   const pairs = ['open', 'paid'].map((state) => ['order', state]);
-  // Within a millisecond, the other's version can lie between those of the two pairs. Then only
-  // the first pair needs a second round. The number of writes and the clients' ids decide that.
+  // Within a millisecond, the version of the other client's write can lie between the versions of
+  // the two pairs. Then only the first pair is retried. This depends on the number of writes and on
+  // the clients' ids.
   for (const [one, other] of [
     [a, b],
     [b, a],

@@ -260,7 +260,7 @@ test('a marker lives for an hour until an entry needs it for longer', async ({ c
   await a.getOrSet('missing', () => undefined, how('missing'));
   await a.getOrSet('overtaken', () => a.delete('overtaken'), how('overtaken'));
   await a.getOrSet('stored', () => 1, how('stored'));
-  // A marker that exists is not extended before the loader either.
+  // An existing tag marker is not extended before the loader runs either.
   await a.getOrSet('missing', () => undefined, how('missing'));
   const hoursOf = async (tag) => {
     const { expiresAt } = await reservedEntry(cluster, `t${tag}`);

@@ -21,7 +21,7 @@ const driver = {
   clear: async () => undefined,
 };
 
-/** Resolves with the warnings of a new copy of the package. `use` gets a maker of its caches. */
+/** Resolves with the warnings of a new copy of the package. `use` gets a cache factory. */
 async function warningsOf(t, use) {
   const { DistributedCache } = await loadFresh('cluster-lite.js');
   const { customEngine } = await loadFresh('engine.js');

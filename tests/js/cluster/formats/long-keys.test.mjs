@@ -62,7 +62,7 @@ virtualTest('keys yields a short name that can be read and deleted, but not writ
   const [name] = await keysOf(cache, { prefix: '/search' });
   assert.equal(await cache.get(name), 'value');
   assert.equal(await cache.delete(name), true);
-  // A caller of the whole key would otherwise join these loads.
+  // Otherwise a call with the original long key would join these loads.
   const writes = [
     cache.set(name, 'other'),
     cache.setMany([[name, 'other']]),

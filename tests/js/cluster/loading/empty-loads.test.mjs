@@ -1,4 +1,7 @@
-/** What a loader of `routeCache` learns about another client's load that had nothing to store. */
+/**
+ * `followsEmptyLoad`: a loader of `routeCache` gets this flag if it has waited for another client's
+ * load that had nothing to store.
+ */
 import assert from 'node:assert/strict';
 
 import { loadFresh } from '../../../lib/package.mjs';
@@ -7,7 +10,7 @@ import { MapStorage } from '../../lib/map-engine.mjs';
 
 const { DistributedCache } = await loadFresh('cluster-lite.js');
 
-/** Longer than the life of a note. */
+/** Longer than the 2 s for which other clients can read that a load has stored nothing. */
 const LOAD_MS = 4_000;
 
 virtualTest('getOrSet: an empty load that follows an empty load leaves no new note', async () => {
@@ -21,7 +24,7 @@ virtualTest('getOrSet: an empty load that follows an empty load leaves no new no
   loadNothing[Symbol.for('tidecache.inRequest')] = true;
   const calls = [];
   for (const cache of caches) {
-    // Each client comes while the one before it is loading.
+    // Each client calls while the previous one is still loading.
     calls.push(cache.getOrSet('k', loadNothing));
     await elapse(LOAD_MS - 250);
   }

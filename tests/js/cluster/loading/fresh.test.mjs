@@ -158,7 +158,7 @@ shared('fresh stops waiting when the entry is replaced twice', async ({ a, b }) 
   await busy;
 });
 
-/** Makes the forced calls that `start` makes wait for `b`, until the entry is replaced twice. */
+/** Blocks the `fresh` calls of `start` behind a load of `b`, and replaces the entry twice. */
 async function replaceTwice({ b, open }, start) {
   const writer = open();
   await writer.set('k', 'old');

@@ -1,4 +1,4 @@
-/** What callers get when something happens in one phase of a load, such as during its write. */
+/** The results that callers get if a timeout, abort or outage hits one phase of a load. */
 import assert from 'node:assert/strict';
 
 import '../../../lib/untracked.mjs';
@@ -107,7 +107,7 @@ test('getOrSet loads once if an entry is invalidated between two of its calls', 
   }
 });
 
-/** Calls `work` once for each of the first frames of a client, after which its network pauses. */
+/** Calls `work` 12 times. Each time, the client's network pauses one frame later. */
 async function atEachFrame(open, options, work) {
   for (let frames = 0; frames < 12; frames++) {
     const network = await open(options);

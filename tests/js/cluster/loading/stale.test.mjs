@@ -151,7 +151,7 @@ test('with a tag the timeout includes the wait for other clients; without, only 
       ),
     );
   assert.ok((await fail('tagged', { timeout: 500, tags: ['t'] })) < 600);
-  // Two holders time out in turn, and then the other six together.
+  // Two lease holders time out one after the other, and then the other six clients together.
   assert.ok((await fail('plain', { timeout: 500 })) >= 1500);
 });
 

@@ -1,4 +1,4 @@
-/** What the `timeout` of a load limits, for each kind of call. All of it is released behaviour. */
+/** The waits that a load's `timeout` limits, for each kind of call. This is released behaviour. */
 import assert from 'node:assert/strict';
 
 import { elapse, timeOf } from '../../../lib/time/virtual-time.mjs';

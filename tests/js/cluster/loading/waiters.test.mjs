@@ -1,4 +1,7 @@
-/** Clients that wait for a load which stores nothing, and the note that frees them. */
+/**
+ * Clients that wait for another client's load which stores nothing. That load writes a short-lived
+ * status entry (a *note*), so that they stop waiting.
+ */
 import assert from 'node:assert/strict';
 
 import '../../../lib/untracked.mjs';
@@ -10,7 +13,7 @@ const LOAD_MS = 200;
 const DOWN = new Error('down');
 const eight = (open) => Array.from({ length: 8 }, () => open());
 
-/** Resolves with how many loads the slowest of the calls has taken. */
+/** Resolves with the duration of the slowest call, in multiples of `LOAD_MS`. */
 async function loadsOf(clients, call) {
   const settled = () => Promise.allSettled(clients.map(call));
   return (await timeOf(settled)) / LOAD_MS;

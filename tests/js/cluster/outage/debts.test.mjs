@@ -41,7 +41,7 @@ for (const [name, change] of Object.entries(CHANGES)) {
     assert.equal(await part.get('k'), undefined);
     await assert.rejects(part.getOrSet('k', slow(1, new Error('no row'))), /no row/);
 
-    // The nodes answer, and the removal is not repeated yet.
+    // The nodes answer again, but the pending delete has not been retried yet.
     await network.reconnect();
     assert.equal(await part.get('k', 'none', FAIL), 'none');
     assert.equal(await part.get('k'), undefined);
@@ -227,7 +227,7 @@ atScale(test)(
     await cache.namespace('a').setMany({ k: 1, l: 1 });
     await cache.set('7', 1);
     assert.equal(cache.getStats().debts, 200_000);
-    // The two keys of the namespace become its clear.
+    // At the limit, the namespace's two pending deletes are merged into one pending clear.
     assert.equal(await cache.delete('8'), false);
     const full = { ...QUORUM, name: 'CacheQuorumError', message: /200,000 pending deletes/ };
     await assert.rejects(cache.delete('k'), { ...full, required: 1 });

@@ -1,4 +1,6 @@
-/** `whenUnavailable` and `consistency` as defaults, and what `'load'` hides and reports. */
+/**
+ * `whenUnavailable` and `consistency` as defaults, and the errors that `'load'` hides or reports.
+ */
 import assert from 'node:assert/strict';
 
 import '../../../lib/untracked.mjs';

@@ -7,7 +7,7 @@ import { elapse, timeOf, virtualTest as test } from '../../../lib/time/virtual-t
 
 const { CacheNode, DistributedCache } = await load('tidecache/cluster');
 
-/** Nodes and clients share `Date.now`, so a node answers only while no other one does. */
+/** Serializes the nodes' answers, since each node fakes the `Date.now` that all of them share. */
 let answering = Promise.resolve();
 
 /** A machine with a node, which clients reach by requests. */
@@ -133,7 +133,7 @@ test('nodes: a wrong clock is down immediately, and its warning waits two second
   assert.equal(warnings.length, 1);
 });
 
-/** What else happens while the client's clocks stand still. */
+/** The events that may happen to a node while the client is suspended. */
 const PAUSES = {
   'nothing else happens': () => {},
   'a node restarts': (machine) => machine.restartEmpty(),
@@ -147,7 +147,7 @@ for (const [at, [name, meanwhile]] of Object.entries(PAUSES).entries()) {
     await elapse(1000);
     for (const machine of machines) machine.skewMs = 5000;
     await meanwhile(machines[2]);
-    // A request asks for the time again once the samples are half a minute old.
+    // The client measures the nodes' clocks again once its samples are half a minute old.
     await elapse(31_000);
     await keepWriting(cache);
     await keepWriting(cache);
@@ -165,7 +165,7 @@ for (const [at, [name, meanwhile]] of Object.entries(PAUSES).entries()) {
 
 test('nodes: a clock that is behind is down until it is corrected, with one warning', async (t) => {
   const { machines, cache, warnings, states } = start(t, 'behind');
-  // The wrong node answers first, so the client has its time at first.
+  // The node with the wrong clock answers first, so the client starts with that node's time.
   machines[1].delayMs = 20;
   machines[2].delayMs = 40;
   machines[0].skewMs = -10_000;

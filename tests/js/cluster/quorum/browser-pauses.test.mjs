@@ -12,7 +12,7 @@ const { CacheNode, DistributedCache } = await load('tidecache/cluster');
 const MINUTE = 60_000;
 const PAGE = { location: { origin: 'https://shop.test' } };
 
-/** Three nodes and a client among `globals`. Each pause is nearly as long as it can be. */
+/** Three nodes and a client that runs with `globals`. Each backoff is near its maximum. */
 class World {
   sockets = 0;
   tokens = 0;
@@ -66,7 +66,7 @@ class World {
     return { sockets: this.sockets - sockets, tokens: this.tokens - tokens };
   }
 
-  /** Stops node c until the client's pause is long, and starts it again. */
+  /** Stops node c until the client's reconnect backoff is long, and starts it again. */
   async restartLate() {
     await this.stopNode('c');
     await this.readFor(20_000);

@@ -15,7 +15,7 @@ const { redisEngine } = await loadFresh('redis.js');
 
 const MINUTE = 60_000;
 
-/** The application's server. It has no token for the ids in `refused`, or an expired one. */
+/** A fake token server. For the ids in `refused`, it fails or returns an expired token. */
 class Tickets {
   refused = new Set();
   isExpired = false;
@@ -27,7 +27,7 @@ class Tickets {
     return this.isExpired ? 'an-expired-token' : assert.fail('signed out');
   };
 
-  /** Resolves with how often it is asked within this time. */
+  /** Resolves with the number of `tokenFor` calls in the next `ms`. */
   async askedIn(ms) {
     const before = this.asked;
     await elapse(ms);
@@ -35,7 +35,7 @@ class Tickets {
   }
 }
 
-/** Runs `work` with a client of three nodes. Each pause is half of its limit. */
+/** Runs `work` with a client of three nodes. Each reconnect backoff is half of its maximum. */
 async function withNodes(t, options, work) {
   t.mock.method(Math, 'random', () => 0.5);
   const [tickets, nodes] = [new Tickets(), {}];

@@ -1,4 +1,4 @@
-/** What a client reports after a 503, which a node or the proxy of a dead node may have sent. */
+/** Errors and node states after a 503, which a node or the proxy of a dead node may have sent. */
 import assert from 'node:assert/strict';
 
 import { load } from '../../../lib/package.mjs';

@@ -17,7 +17,7 @@ const CHANGES = {
   clear: (backend) => backend.clear(1000),
 };
 
-/** Gives the clients a wall clock of their own, and the pool for nodes asked by requests. */
+/** Gives the clients a separate wall clock, and the coordinator pool of the edge build. */
 const plugin = {
   name: 'skewed-edge',
   setup({ initialOptions, onLoad }) {
@@ -131,7 +131,8 @@ for (const isPool of [false, true]) {
 test('on nodes that have just started, a change ends one lease and not the next', async (t) => {
   const { open } = startCold(t, false);
   const [backend, other] = [open(), open()];
-  // The delete takes the other client's versions past the floors, ahead of all clocks.
+  // This delete raises the other client's versions above the new nodes' minimum versions (floors),
+  // which are ahead of all clocks.
   for (const change of ['delete', 'clear', 'set']) {
     const lease = await backend.claim(KEY, QUICK);
     assert.equal(await backend.isCurrent(lease, 1000), true, change);

@@ -19,7 +19,7 @@ const FAILING = [
   async () => 'a s3cr3t with spaces',
 ];
 
-/** Runs `work` with the URLs of three nodes that have a token each, and a maker of clients. */
+/** Runs `work` with the URLs of three nodes that each have a token, and a client factory. */
 const withNodes = (work) => async () => {
   const parts = ['a', 'b', 'c'].map((id) => new CacheNode({ id, tokens: [`of-${id}`] }));
   const open = (options) => {

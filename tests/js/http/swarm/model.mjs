@@ -1,8 +1,9 @@
 /**
- * What a caller may get, by the rules of docs/http/fetch.md. The model does not know what is
- * stored. It traces each response back to the replies of the origin.
+ * The model of the responses that a caller may get, by the rules of docs/http/fetch.md. It does not
+ * know what is stored. It traces each response back to the replies of the origin.
  *
- * A *visit* is a call with its strategy. It is *calm* if nothing overlaps with it.
+ * A *visit* is a call with its strategy. It is *calm* if nothing overlaps with it. The *head* of a
+ * response is the reply that its headers come from.
  */
 import { Fault } from '../../../lib/swarm.mjs';
 import { identityOf, spanOf, variantOf } from './origin.mjs';
@@ -54,7 +55,7 @@ export class Model {
   #removals = [];
   /** The bodies of calm hits, by `nameOf`, and how many replies their page had by then. */
   #hits = new Map();
-  /** For each body, the last head that was surely stored with it. */
+  /** For each body, the last reply whose headers were certainly stored with it. */
   #storedHeads = new Map();
 
   constructor(config, origin, clock) {
@@ -149,7 +150,7 @@ export class Model {
   #checkCurrent({ visit, head, body }, expect) {
     const ended = this.#removals.filter(({ endedAt }) => endedAt < visit.begunAt);
     const removes = (reply) => ended.some((removal) => this.#removes(removal, reply));
-    // A later head may have replaced the tags, and the strategy's are those of the body.
+    // A 304 may have replaced the tags in the headers. The strategy's tags stay with the body.
     const tags = [...(head === body ? body.tags : []), ...(body.visit.strategy.tags ?? [])];
     expect(!removes({ ...body, tags }), 'a removed response stays removed');
     for (const later of [head, this.#storedHeads.get(body) ?? body]) {
@@ -220,7 +221,7 @@ export class Model {
     if (!stored || visit.time - stored.visit.time >= 100_000) return false;
     // In spite of `ignoreVary`, `HttpSemantics` revalidates the response for another variant.
     if (variantOf(call, stored.vary) !== variantOf(stored.visit.call, stored.vary)) return false;
-    // Whether a response without a key has replaced one with a key is not always known.
+    // The model cannot always tell if a response without an API key has replaced one with a key.
     const isKnown = keysOf(stored.visit.call) !== '' || keysOf(call) === '';
     return (isKnown || stored.visit.call.op === 'warm') && this.#mayGet(visit, stored);
   }

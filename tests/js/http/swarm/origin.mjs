@@ -1,6 +1,6 @@
 /**
  * The origin, as a function like `fetch`. It keeps a record of each *reply*. A response names the
- * replies that its parts come from: its body in `X-Body`, its head in `X-Head`, and its cookie.
+ * replies that its parts come from: its body in `X-Body`, its headers in `X-Head`, and its cookie.
  */
 import { elapse } from '../../../lib/time/virtual-time.mjs';
 

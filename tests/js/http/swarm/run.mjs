@@ -165,7 +165,7 @@ class Run {
   async #step(step, calls) {
     const { isHurried } = this.config;
     const perform = async (call) => {
-      // A request spends its time in the origin instead.
+      // Only other operations wait here. A request's delay is applied by the origin.
       if (call.ms && call.via === undefined) await elapse(call.ms);
       await this[call.op](call, { step, isCalm: calls.length === 1 && !isHurried });
     };

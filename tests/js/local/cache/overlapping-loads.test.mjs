@@ -40,7 +40,7 @@ function setUp(t, { TTLCache } = main) {
   return { cache, timers, runs, ask, askAndAbort, settle };
 }
 
-/** Starts a load that has a minute in the background behind it. */
+/** Starts a load, and advances the time until it has run in the background for a minute. */
 async function setUpOverdue(t, options) {
   const world = setUp(t);
   await world.ask({ ...CONTINUED, ...options });
@@ -78,7 +78,7 @@ test('a call without a timeout replaces a load that has outlasted its own', asyn
   assert.equal(await result, 'new');
 });
 
-/** What happens before an overdue load returns 'old', and what the cache holds afterwards. */
+/** The events before an overdue load returns 'old', and the value that is cached afterwards. */
 const BESIDE_OVERDUE = {
   'a second load': ['old', ({ ask }) => ask({ tags: ['t'] })],
   'a failed load and a third': [

@@ -221,7 +221,7 @@ test('a message with a malformed namespace key is ignored entirely', async () =>
   await turn();
   channel.deliverAll();
   for (const key of ['\x005:users', '\0', '\x009999999999:n.k', '\0x', '\x001:']) {
-    // The forged key needs the length of this key in the message: a marker, a dot and the key.
+    // Sends a placeholder as long as the forged key. In the message it is a NUL, a dot and the key.
     a.sync.set(`\0${key}`, 1);
     a.sync.delete('k');
     await turn();

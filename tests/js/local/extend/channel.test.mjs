@@ -144,7 +144,7 @@ async function warmedDuring(change, isChangeFirst) {
   const newcomer = new TTLCache({ ...options, channel: warm });
   const started = newcomer.start();
   await turn();
-  // The writer gets the hello while it has nothing to offer.
+  // The writer gets the new cache's hello message while it is still empty.
   channel.deliver(0);
   await change(writer);
   const [toHolder, toNewcomer] = channel.waiting.splice(-2);

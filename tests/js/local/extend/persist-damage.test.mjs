@@ -16,7 +16,7 @@ const { crc32 } = await loadSource('local/extend/persist/snapshot.ts', ['crc32']
 const clock = { now: () => 1_800_000_000_000 };
 const [LENGTH_AT, HEAD_BYTES, SUM_BYTES] = [16, 24, 4];
 
-/** Returns a snapshot with damage after its head, and with the right length and checksum. */
+/** Returns a snapshot with damage after its header, and with the right length and checksum. */
 function mutateEntries(random, snapshot) {
   const entries = mutateBytes(random, snapshot.subarray(HEAD_BYTES, -SUM_BYTES));
   const bytes = Buffer.concat([snapshot.subarray(0, HEAD_BYTES), entries, Buffer.alloc(SUM_BYTES)]);

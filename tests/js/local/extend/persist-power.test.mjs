@@ -32,7 +32,7 @@ function mount(t, folder, decide) {
   return disk;
 }
 
-/** Returns a file in a new folder, whose names lead to the same files as those beside `name`. */
+/** Hard-links the file `name` and its siblings into a new folder, and returns the new path. */
 function withSameNames(name) {
   const other = newFile();
   for (const one of filesBeside(name)) {

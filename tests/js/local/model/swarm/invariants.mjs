@@ -137,7 +137,7 @@ function checkEntry(world, name, entry, actual, isUndecided) {
     world.check((version === last) === (entry.version !== undefined), 'version', details);
     if (entry === model.held.get(name) && until === entry.until) return;
   }
-  // After a mixed step, it is unknown by how much a touched or restored entry slides.
+  // After a step with `isMixed`, it is unknown by how much a touched or restored entry slides.
   const hasUnknownTtl = entry.hasUnknownTtl || (isUndecided && entry.slide > 0);
   model.held.set(name, { ...entry, until, version, hasUnknownTtl });
   model.evicted.delete(name);
@@ -169,7 +169,7 @@ async function checkTotals(world) {
     world.check(size === (space === '' ? fresh : ownOf(space)).length, 'size', { space, size });
   }
 
-  // The rest takes longer, so the cache and its namespaces take turns.
+  // The remaining checks are slow, so each step runs them on only one namespace or the cache.
   const space = spaces[model.step.number % spaces.length];
   const cache = world.spaces[space];
   const own = ownOf(space);
@@ -233,7 +233,7 @@ function checkUnrelatedCache(world) {
   world.check(isIntact, 'an unrelated cache is damaged');
 }
 
-/** Cached errors and entries that expire while they are written take up room unseen. */
+/** Cached errors and entries that expire during their write use room that the model cannot see. */
 function knowsAllEntries({ has }) {
   return has.reports && !has.cacheErrors && !has.slow;
 }

@@ -1,5 +1,5 @@
 /**
- * What the cache holds, and what the current step may change. It knows no eviction policy.
+ * The model of the cached entries and of the changes in a step. It knows no eviction policy.
  *
  * A name is `space + key`, as in events. An entry has the `id` of its value, the end `until` of its
  * TTL, its longer stale `window`, the TTL `slide` that a hit restarts, and `tags`. Its `source` is
@@ -21,7 +21,7 @@ export const named = (wanted) => (name) => name === wanted;
 export const inSpace = (space) => (name) => space === '' || spaceOf(name) === space;
 export const tagged = (tag) => (_, entry) => entry.tags.includes(tag);
 
-/** What the calls of one step should do, and what they have returned. */
+/** The expected effects of the calls of one step, and their actual results. */
 class Effects {
   /**
    * Whether calls overlap, or a callback throws or takes time. Then any of the possible outcomes
@@ -45,7 +45,7 @@ class Effects {
   batch = [];
   /** The calls of `increment`, as `{ name, by, old }`. */
   increments = [];
-  /** What reads have returned, as `[name, id]`. */
+  /** The results of reads, as `[name, id]`. */
   reads = [];
   /** The results that differ from the expected ones, as `[kind, details]`. */
   mismatches = [];
@@ -69,7 +69,7 @@ export class Model {
   versions = new Map();
   /** The loaders that have not returned yet. */
   loads = [];
-  /** The calls that may ask once more, as `{ names, isEnded }`. */
+  /** The calls that may load again after an invalidation, as `{ names, isEnded }`. */
   lateCalls = [];
   /** The removals and expirations of earlier steps, as `[time, filter]`. */
   #removed = [];

@@ -105,7 +105,7 @@ function shortestForm(world, options) {
 /** Every call ends, and closing reports all entries that are left. */
 async function checkEnd(world) {
   const { model } = world;
-  // A call that asks once more starts its load only when its other loads have ended.
+  // A call that loads again after an invalidation does so only when its other loads have ended.
   for (let round = 0; round < 2; round++) {
     while (model.loads.length > 0) settle(world, model.loads[0], true);
     await turn();

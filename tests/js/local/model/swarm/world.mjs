@@ -23,7 +23,7 @@ const NAMESPACE_DEFAULTS = {
 export class World {
   /** The first invariant that was broken. It is not thrown, because the cache catches errors. */
   fault;
-  /** What a callback is going to do in this step. */
+  /** The planned action of a callback in this step: a call, a delay or an error. */
   interruption;
   /** The calls that the step waits for. */
   running = [];
@@ -68,12 +68,12 @@ export class World {
     if (!isRight) this.fault ??= new Fault(kind, details);
   }
 
-  /** Compares a result, unless the step turns out to be mixed. */
+  /** Compares a result, unless the step turns out to be unpredictable (`isMixed`). */
   expect(kind, actual, expected) {
     if (actual !== expected) this.model.step.mismatches.push([kind, { actual, expected }]);
   }
 
-  /** Like `expect`, for a value. Even in a mixed step, its key must have had that value. */
+  /** Like `expect`, for a value. Even with `isMixed`, its key must have had that value. */
   expectValue(kind, name, value, expectedId) {
     const id = this.values.decode(value);
     this.expect(kind, id, expectedId);
@@ -196,7 +196,7 @@ export class World {
     return options;
   }
 
-  /** Every function of the application begins with this. */
+  /** Every callback calls this first. It runs the step's planned interruption, if that is due. */
   #interrupt(place) {
     const { interruption } = this;
     if (interruption?.in !== place || interruption.skip-- > 0) return;
