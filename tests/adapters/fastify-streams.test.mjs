@@ -20,7 +20,7 @@ function write(stream) {
   setImmediate(() => stream.end('tide'));
 }
 
-/** Each sends "high tide". `send` returns its stream. */
+/** Handlers that each stream "high tide" in a different way. `send` returns its stream. */
 const WHOLE = {
   'flows already': (send) => write(send(counted(new PassThrough()))),
   'begins to flow after send': (send) => write(counted(send(new PassThrough()))),

@@ -51,7 +51,10 @@ const FEW_ROWS = [
   { way: 'routeCache of express in memory', settings: ORIGIN_GUIDE, ...SLOW_QUERIES },
 ];
 
-/** Rows with the guides of 0.6.0, and the figure that shows that they do not recover. */
+/**
+ * Scenarios with the settings from the guides of 0.6.0, each with the counter that shows that it
+ * does not recover.
+ */
 const FAILING_ROWS = [
   [{ way: 'getOrSet in memory', settings: { timeout: '2s' }, ...MANY_KEYS }, 'down'],
   ...longer(
@@ -67,7 +70,7 @@ const FAILING_ROWS = [
   ),
 ];
 
-/** The requests a second that each backend has to refill under, at a round trip of 20 ms. */
+/** The requests per second under which each backend has to refill, at a round trip of 20 ms. */
 const TRAFFIC = {
   PostgreSQL: 80,
   'three nodes': 80,
@@ -96,7 +99,10 @@ function titleOf({ way, settings, workload, stallMs }) {
   return `${way} (${names}), with ${workload} and a stall of ${stallMs / 1000} s,`;
 }
 
-/** A batch has two keys that expire separately, so it is compared with itself without a timeout. */
+/**
+ * Returns the baseline for a row's query count. A batch has two keys that expire separately, so the
+ * baseline of `getOrSetMany` is the same call without a timeout.
+ */
 function yardstickOf(row) {
   const isBatch = row.way.startsWith('getOrSetMany');
   return {

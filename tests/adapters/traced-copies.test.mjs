@@ -1,4 +1,7 @@
-/** Each entry starts from the files that Vercel's tracer copies for it. Vercel itself is not run. */
+/**
+ * Each entry point can be imported from only the files that Vercel's file tracer copies for it.
+ * Vercel itself is not run.
+ */
 import assert from 'node:assert/strict';
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -39,7 +42,7 @@ function starterOf(folder) {
   }`;
 }
 
-// The tracer knows `module-sync` from Node 22 on.
+// The tracer supports the `module-sync` export condition only in Node 22 and later.
 const newer = NODES.filter(({ version }) => parseInt(version) >= 22);
 
 for (const { program, version } of longer([NODES.at(-1)], newer)) {

@@ -1,4 +1,6 @@
-/** A request keeps its trace when a call sets a timer outside of the request. */
+/**
+ * A request keeps its OpenTelemetry context when a cache call sets a timer outside that context.
+ */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
@@ -6,7 +8,9 @@ import { lastJson, run, write } from '../lib/projects/project.mjs';
 import { NODES } from '../lib/projects/runtimes.mjs';
 import { project } from './lib/apps.mjs';
 
-/** Resolves with the calls after which the trace is lost. Its text goes into a program. */
+/**
+ * Resolves with the cache calls that lose the trace context. Its source runs in another process.
+ */
 async function lostAfter(name) {
   const { context, createContextKey, ROOT_CONTEXT } = await import('@opentelemetry/api');
   const { [name]: Manager } = await import('@opentelemetry/context-async-hooks');

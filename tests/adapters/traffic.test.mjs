@@ -1,6 +1,6 @@
 /**
- * Neither `responseCache` nor `routeCache` slows a busy URL down. By itself this file has one kind
- * of URL for each, and `cargo xtask soak seeds` has all of them.
+ * Neither `responseCache` nor `routeCache` slows a busy URL down. By default, each is tested with
+ * one kind of URL. `cargo xtask soak seeds` tests all kinds.
  */
 import { Readable } from 'node:stream';
 import { mock } from 'node:test';
@@ -19,13 +19,13 @@ const { createCache } = await load('tidecache/http');
 
 mock.method(console, 'warn', () => undefined);
 
-/** Returns the fields that a browser sends for a call. */
+/** Returns the request headers that a browser sends for a `fetch` with these options. */
 function fieldsOf({ headers, cache }) {
   const control = { 'no-cache': 'max-age=0', reload: 'no-cache' }[cache];
   return { ...headers, ...(control && { 'cache-control': control }) };
 }
 
-/** The limits of the rows that break the rule. */
+/** The kinds of URL for which the cache does delay some calls, and how many it may delay. */
 const EXCEPTIONS = {
   // tests/js/http/traffic.test.mjs has the reasons.
   responseCache: { 'too large': { delayedCalls: 20 }, 'an outage': { delayedCalls: 25 } },

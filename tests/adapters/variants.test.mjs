@@ -32,7 +32,10 @@ for (const [name, start] of Object.entries(FRAMEWORKS)) {
   };
 }
 
-/** Resolves with the number of the run that has answered each request. Clients get only `own`. */
+/**
+ * Sends `requests`, and resolves with the number of the handler run that answered each. Asserts
+ * that clients get only the handler's `Vary`, which is in `own`.
+ */
 async function runsFor(t, start, { before, own = {} }, requests) {
   let runs = 0;
   const send = await start(t, () => ({ body: `${++runs}`, fields: { ...SHARED, ...own } }), before);

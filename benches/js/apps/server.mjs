@@ -1,4 +1,7 @@
-/** A server of `part.mjs`. It sends its port, and answers each message with its CPU time. */
+/**
+ * A server process for `part.mjs`. It sends its port to the parent, and replies to each message
+ * with its CPU time.
+ */
 import { once } from 'node:events';
 import { createRequire } from 'node:module';
 import path from 'node:path';

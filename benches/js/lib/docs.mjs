@@ -26,7 +26,7 @@ export async function documentedParts(folder = root) {
   return [...new Set(texts.flatMap(partsOf))];
 }
 
-/** Writes the parts that the journal has and a page has a block for. */
+/** Writes each benchmark part's report from the journal into its block in the documentation. */
 export async function writeDocs({ reports, machine }, folder = root) {
   const measuredOn = runOf(machine);
   const pages = await pagesOf(folder);
@@ -51,7 +51,8 @@ export async function writeDocs({ reports, machine }, folder = root) {
     if (cases) await writeFile(path.join(folder, `docs/data/${part}.csv`), csv(cases));
     if (chart) await writeFile(path.join(folder, `docs/data/${part}.svg`), chart);
   }
-  // Last, because it throws if `--cells` has left out one of its figures.
+  // The summary is written last, because it throws if `--cells` has left out a figure that it
+  // needs.
   if (!SUMMED_UP.some((part) => part in reports)) return;
   const summary = (block) => `\n\n${markdown(summaryOf(reports, rowsIn(block)))}\n\n`;
   for (const file of pages) {

@@ -27,8 +27,8 @@ export function short(size) {
 export const numberIn = (text) => parseFloat(text.replaceAll(',', ''));
 
 /**
- * Returns the quotient of two printed figures, so that a reader who divides them gets the same. Its
- * column is headed `A / B`, where A and B are the heads of their columns.
+ * Returns the quotient of two numbers as they are printed, so that a reader who divides them gets
+ * the same result. Its column heading is `A / B`, where A and B are the headings of their columns.
  */
 export function quotient(dividend, divisor) {
   const ratio = numberIn(dividend) / numberIn(divisor);

@@ -95,7 +95,7 @@ function versus(figureOf, ours, rivals) {
   return { ours: figureOf(ours), theirs: figureOf(rival), rival: rival.split(',')[0] };
 }
 
-/** Returns whether a case has about the same ratio in each run. */
+/** Returns whether a case's ratio is reproducible from run to run. */
 function isSteady({ job, workload, runtime }) {
   const isStaleInChromium = job === 'every hit stale' && runtime === 'Chromium';
   return workload !== 'mixed' && !isStaleInChromium;

@@ -168,7 +168,10 @@ export const JOBS = {
   },
 };
 
-/** Whether a contestant does the same work as we do. One in parentheses does less. */
+/**
+ * Whether a contestant is a competitor that does the same work as Tidecache. A name in parentheses
+ * marks one that does less.
+ */
 export const isRival = (who) => who !== OURS && !who.startsWith('(');
 
 const CONCURRENT = 'concurrent misses';
@@ -191,7 +194,7 @@ export async function openLoads({ entry, job: name, who }, { cpu, turn }) {
   const call = await JOBS[name][who](entry && (await import(entry)));
   const random = seeded(20261228);
   let unused = 3 * SIZE;
-  // With keys in a cycle, each key is stale again by its next request.
+  // The all-stale job requests its keys in a cycle, so each is stale again by its next request.
   const hits = name === ALL_STALE ? () => unused++ % (0.8 * SIZE) : zipf(SIZE / 2, 0.9, random);
   const draws = { mixed: zipf(3 * SIZE, 0.9, random), hits };
   const step = name === MANY ? BATCH : 1;

@@ -8,7 +8,7 @@ const script = new URL('server.mjs', import.meta.url);
 const ABOUT = `Microseconds of CPU time of the server for 1.5 kB of JSON, over 16 connections.`;
 
 const [NONE, PEER, OURS] = ['no cache', 'apicache', 'routeCache'];
-/** The build of `--before`. */
+/** The contestant name of the build that `--before` selects. */
 const EARLIER = 'earlier build';
 const REQUESTS = 1_000;
 const ORIGIN = { origin: 'https://shop.example' };

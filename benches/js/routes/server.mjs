@@ -1,10 +1,13 @@
-/** A server of `part.mjs`. It sends its port, and answers each message with its CPU time. */
+/**
+ * A server process for `part.mjs`. It sends its port to the parent, and replies to each message
+ * with its CPU time.
+ */
 import { once } from 'node:events';
 import { createRequire } from 'node:module';
 import path from 'node:path';
 import { pathToFileURL } from 'node:url';
 
-// Otherwise apicache adds two headers to each hit.
+// Outside production mode, apicache adds two headers to each hit.
 process.env.NODE_ENV = 'production';
 
 const { framework, who, folder } = JSON.parse(process.argv[2]);

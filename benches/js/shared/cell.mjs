@@ -1,4 +1,4 @@
-/** The cases of part.mjs for one library; prints a line of JSON. */
+/** Runs the benchmark cases of part.mjs for one library, and prints a line of JSON. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import net from 'node:net';
@@ -51,7 +51,7 @@ async function openOurs(client, isHot) {
 function openBentoCache(client, isHot) {
   const store = peers.bentostore().useL2Layer(peers.redisDriver({ connection: client }));
   if (isHot) {
-    // Its fastest setting: objects are kept as they are, as in our near cache.
+    // BentoCache's fastest setting: objects are kept by reference, as in our near cache.
     store.useL1Layer(peers.memoryDriver({ maxItems: 10 * KEYS, serialize: false }));
     store.useBus(peers.redisBusDriver({ connection: { host: HOST, port: client.options.port } }));
   }
@@ -68,7 +68,10 @@ function openBentoCache(client, isHot) {
   };
 }
 
-/** Calls `call` with 0, 1, 2 and so on, 64 at a time, while `goesOn`. Resolves with the count. */
+/**
+ * Calls `call` with 0, 1, 2 and so on, 64 at a time, until `goesOn` returns false. Resolves with
+ * the number of calls.
+ */
 async function repeat(call, goesOn) {
   let calls = 0;
   const loop = async () => {
@@ -203,7 +206,8 @@ async function measure({ call, fill, check, isHot = false, misses = 0 }) {
 }
 
 const results = {};
-// Plain calls come first, so that both of our versions have run the same code before each.
+// The order is reversed to run the cases without tags first. The `--before` build runs only those,
+// so both builds of Tidecache reach each of them after the same JIT warm-up.
 for (const { name, contestants } of cases.toReversed()) {
   if (contestants.includes(who)) results[name] = await measure(CASES[name]);
 }

@@ -85,7 +85,10 @@ async function measureSingles(cases, contestants, where, { rounds, quick, onProg
   }
 }
 
-/** Prints and returns the times of the usual set-ups, their bytes, and the times of the others. */
+/**
+ * Prints and returns three tables: CPU time, bytes in Redis, and CPU time with a codec or from
+ * memory.
+ */
 function printSingles(cases, results, others) {
   // A column is one contestant, or a pair whose quotient it shows.
   const tableOf = (head, columns, field, unit) => {

@@ -29,7 +29,10 @@ const CASES = [
 const WARM_SLICES = 15;
 const ROUND_SLICES = 3;
 
-/** With a TTL of 2 s, each key needs a query five times: 25 queries are ideal. */
+/**
+ * The stampede lasts 10 s with a TTL of 2 s, so each of its five keys needs five queries: 25
+ * queries are ideal.
+ */
 const STAMPEDE = { processes: 4, seconds: 10, perSecond: 50, keys: 5, queryMs: 50, ttl: 2_000 };
 const LEAD_MS = 200;
 

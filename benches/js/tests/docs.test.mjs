@@ -65,7 +65,7 @@ test('a run of one part changes only its table, and names its machine', async (c
   const read = await written(context, { b: report });
   const table = tableOf(`\`--only b\`, ${RUN}, other 1.0.`);
   assert.equal(await read('docs/page.md'), pageOf('another', 'old', table));
-  // That page has no other table, but its summary is still from the other machine.
+  // summary.md has no other table, but its summary still has figures from the other machine.
   assert.equal(await read('docs/summary.md'), summaryPageOf(table));
   assert.equal(await read('README.md'), `Speed: ${block('a', 'old')}`);
 });
@@ -92,7 +92,7 @@ test('both pages name the same build, and only the line below a table names anot
   assert.deepEqual(buildsIn(detailsPage), buildsIn(summaryPage));
 });
 
-/** Returns the tables of a page, each as rows of cells; the heads are the first row. */
+/** Returns the tables of a page, each as rows of cells. The first row has the headings. */
 const tablesIn = (page) =>
   (page.match(/^(?:\|.*\n)+/gm) ?? []).map((table) =>
     table.match(/^\| .*/gm).map((row) => row.slice(2, -2).split(' | ')),

@@ -15,7 +15,7 @@ let next = 10_000_000;
 /** Fills in `count` new keys, and returns the memory in use, including WebAssembly memory. */
 function bytesAfter(count) {
   for (let left = count; left > 0; left--) fill(cache, `u:${next++}`);
-  // Array buffers are freed one collection later.
+  // Collect twice, because array buffers are freed one garbage collection later.
   globalThis.gc();
   globalThis.gc();
   const { heapUsed, external } = process.memoryUsage();

@@ -174,7 +174,7 @@ const routedUrls = (length) => Array.from({ length }, (_, at) => `/data/${at}`);
 /** Sets each app's `times`, by kind of request. Returns the version of the browser. */
 async function measure(apps, visited, turns, onProgress) {
   const all = new Set([...apps, ...visited]);
-  // Puppeteer leaves workers alone. Playwright attaches to each, which slows its start.
+  // Puppeteer does not attach to service workers. Playwright does, which slows their start.
   const { default: puppeteer } = await import('puppeteer-core');
   const browser = await puppeteer.launch({ ...chromiumCommand(), networkEnabled: false });
   try {
@@ -197,7 +197,8 @@ async function measure(apps, visited, turns, onProgress) {
     for (const app of visited) Object.assign(app, { visits: [], stoppedAt: performance.now() });
     for (let turn = 0; turn < turns * VISITS_A_TURN; turn += 1) {
       onProgress(`visit ${turn + 1} of ${turns * VISITS_A_TURN}`);
-      // Reversing the whole list would make its last app wait for its databases to close.
+      // Each group is reversed separately. If the whole list were reversed, its last app would run
+      // twice in a row, and would have to wait for its databases to close.
       for (const count of [ENTRIES, MANY_ENTRIES]) {
         const alike = visited.filter(({ entries }) => entries === count);
         for (const app of turn % 2 === 0 ? alike : alike.toReversed()) await visit(app, stop);

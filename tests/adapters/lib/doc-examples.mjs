@@ -57,7 +57,7 @@ const GIVEN_IN = {
   http: { cache: 'const cache = createCache();' },
 };
 
-/** The imports of the package that add no names, or no JavaScript. */
+/** Matches the entry points that export no new names, or are not JavaScript. */
 const VARIANT = /(\/(slim|lite|js)|\.\w+)$/;
 
 /** Returns the examples of all doc comments: those of `examplesOf`, each with its `file`. */
@@ -69,7 +69,9 @@ export function docExamples() {
     .flatMap((file) => examplesIn(file, readFileSync(inRoot('src/ts', file), 'utf8')));
 }
 
-/** Returns the examples of one source. Throws if one would go unnoticed. */
+/**
+ * Returns the examples of one source file. Throws if an example is in a form that would not be run.
+ */
 export function examplesIn(file, source) {
   const lines = source.split('\n').map((line) => /^\s*\* ?(.*)/.exec(line)?.[1] ?? '');
   const text = lines.join('\n');
@@ -96,7 +98,7 @@ export function exportsOf(folder) {
 /** Returns an example as a complete module, with declarations of its undeclared names. */
 export function completed({ file, code }, exported) {
   const words = file.split(/[\\/.]/);
-  // Of two exports with one name, an example means that of its own part of the package.
+  // If two entry points export the same name, use the one that the example's file belongs to.
   const isOwn = ({ source }) => words.includes(source.split('/')[1]);
   const imports = [...exported.toReversed(), ...exported.filter(isOwn)];
   const known = new Map([

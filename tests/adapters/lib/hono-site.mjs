@@ -12,7 +12,7 @@ export const KEY = 'page1:http shop.test shop.test /';
 export const control = (value, more) => ({ 'cache-control': value, ...more });
 export const PUBLIC = control('public, max-age=60');
 
-/** Returns a handler that sends the number of its run. */
+/** Returns a handler whose response body is its call count. */
 export function counting(fields, status = 200) {
   return (context, run) => context.text(`${run}`, status, fields);
 }
@@ -45,14 +45,17 @@ export class HonoSite {
     return this.app.fetch(new Request(url, { headers, ...init }), env, platform);
   }
 
-  /** Resolves with the body of a response, when the cache has had its turn to store it. */
+  /**
+   * Resolves with the body of a response, after yielding to the event loop so the cache can store
+   * it.
+   */
   async text(headers, options) {
     const text = await (await this.ask(headers, options)).text();
     await turn();
     return text;
   }
 
-  /** Resolves with the bodies for requests with these headers, which are sent in turn. */
+  /** Sends one request for each set of headers, sequentially. Resolves with the joined bodies. */
   async bodies(...all) {
     const bodies = [];
     for (const headers of all) bodies.push(await this.text(headers));

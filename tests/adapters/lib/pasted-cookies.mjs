@@ -1,6 +1,6 @@
 /** The code that the guide of 0.6.0 told its readers to copy. It has to keep working. */
 
-// A name also covers longer ones, such as cart.sig, cart.0 and __Secure-cart.
+// A listed name also matches its variants, such as cart.sig, cart.0 and __Secure-cart.
 const OWN = ['cart', 'lang'];
 
 export function ownCookies(header = '') {

@@ -15,7 +15,7 @@ async function postgres(load) {
   const { postgresEngine } = await load('postgres');
   const rows = new Map();
   return (oneWayMs) => {
-    // Without jitter the connections answer in step, and more reads share a statement.
+    // Without jitter, the connections would respond in lockstep, and more reads would be batched.
     const pool = new MapPool(rows, () => Math.round(oneWayMs * (0.9 + Math.random() / 5)));
     return new DistributedCache({ engine: postgresEngine({ pool, maxSize: 100_000 }), ...GUIDE });
   };

@@ -159,10 +159,10 @@ const cachedFetch = (load, settings) => async (database, ttl) => {
   return fetching((await httpCache(load)).fetch(origin));
 };
 
-/** The ways whose settings are options of a call. */
+/** The loading APIs, whose `settings` are options of each call. */
 export const LOADING_WAYS = {};
 
-/** The ways whose settings are those of the origin. */
+/** The HTTP caches, whose `settings` configure the origin: its pool timeout and stale windows. */
 export const HTTP_WAYS = {
   'cache.fetch': cachedFetch,
   'responseCache of hono': cachedResponses('hono'),

@@ -23,11 +23,11 @@ import { chosenFrameworks, serveHono } from '../../lib/servers/hono-server.mjs';
 export const need = createRequire(new URL('../../../target/adapters/', import.meta.url));
 const needModule = (name) => import(pathToFileURL(need.resolve(name)).href);
 
-/** The package of Hono for this Node. */
+/** The name of the Hono package to load: Hono 5 needs Node 22. */
 export const HONO = parseInt(process.versions.node) >= 22 ? 'hono5' : 'hono';
 /** The `x-id` of the request in whose async context a function runs. */
 export const requestIds = new AsyncLocalStorage();
-/** How many requests of one `x-client` the stack lets pass. */
+/** The rate limit: how many requests with the same `x-client` header are allowed. */
 export const LIMIT = 1_000;
 
 const HOST = '127.0.0.1';
@@ -219,7 +219,7 @@ async function startFastify(given) {
   return listening(app.server);
 }
 
-/** The functions `start`, by framework. */
+/** The `start` function of each framework. */
 export const ROUTE_APPS = chosenFrameworks({
   'Express 5': (given) => startExpress('express', given),
   'Express 4': (given) => startExpress('express4', given),

@@ -96,7 +96,10 @@ async function startFastify(t, steps, handler, hasEtags) {
   return listening(t, app.server);
 }
 
-/** Starts an app that counts its runs. Resolves with a function that sends requests in turn. */
+/**
+ * Starts an app whose response is its handler's call count. Resolves with a function that sends
+ * requests sequentially, and resolves with their joined bodies.
+ */
 export async function counting(start, t, steps, fields) {
   let runs = 0;
   const server = await start(t, steps, () => ({ fields, body: `${++runs}` }));

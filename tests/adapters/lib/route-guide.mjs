@@ -13,7 +13,9 @@ import { HONO, need } from './route-apps.mjs';
 
 const HOST = '127.0.0.1';
 const HEADINGS = { express: 'Express', hono: 'Hono', fastify: 'Fastify' };
-/** From the first middleware to the comment that says where the app's own goes. */
+/**
+ * Matches a code block from its `keepCookies` call to the comment about the app's own middleware.
+ */
 const FIRST_MIDDLEWARE = /^app\.(use|addHook)\([^]*?^\/\/ Sessions and all other .*$/m;
 
 const PLACES = [
@@ -40,7 +42,7 @@ export function replaced(code, pattern, replacement) {
   return result;
 }
 
-/** Returns a section's block for Redis, with a timeout that cannot pass. */
+/** Returns a section's code block for Redis, with a timeout so long that it never fires. */
 export function redisBlock(heading = 'Several processes') {
   const code = blockWith('redisEngine', heading);
   return replaced(code, 'new DistributedCache({', `$& timeout: ${LONG_TIMEOUT_MS},`);
@@ -67,12 +69,12 @@ export const appBlock = (framework) =>
   blockWith(`from 'tidecache/${framework}'`, HEADINGS[framework]);
 
 /**
- * Runs a framework's block without its route, and with the block for tracking parameters. Resolves
- * with `{ app, cache, cached }`, and `client` on Redis. `cached(name)` returns the guide's
+ * Runs a framework's code block without its route, and with the block for tracking parameters.
+ * Resolves with `{ app, cache, cached }`, and `client` on Redis. `cached(name)` returns the guide's
  * `routeCache` with that namespace.
  *
  * `changes` may have `missing`, a name to remove from the list of cookies; `hasNoFilter`, to leave
- * the first middleware out; and `isOnRedis`, to use the cache of the block for Redis.
+ * `keepCookies` out; and `isOnRedis`, to use the cache of the block for Redis.
  */
 export function setUp(framework, changes = {}) {
   let code = replaced(appBlock(framework), /^app\.get\(.*$/m, '');

@@ -90,7 +90,7 @@ export class Browser {
   /** Asks for a page, and disconnects while its handler runs or while it waits for another. */
   async leave(url) {
     const delayMs = this.#random.below(4);
-    // Without a session it does not matter whether the handler ever runs.
+    // A visitor without cookies may disconnect before the handler runs, since it has no session.
     const isHasty = this.#random.happens(0.5) && this.#cookies.size === 0;
     const isOver = gate();
     const work = async () => {
@@ -102,7 +102,7 @@ export class Browser {
     request.on('error', () => {}).on('response', isOver.open);
     await (isHasty ? letTimePass(delayMs) : isOver);
     request.destroy();
-    // The shop saves the session in the turn in which the query ends.
+    // Yield to the event loop: the shop saves the session in the iteration in which the query ends.
     await nextTurn();
   }
 
@@ -179,7 +179,7 @@ function drawUrl(random) {
   return random.happens(0.2) ? withClickId(url, random) : url;
 }
 
-/** What a visitor may do next, and how often. */
+/** The actions of a visitor, each with its weight in the random choice. */
 const STEPS = [
   [50, (browser, random) => browser.view(drawUrl(random))],
   [3, (browser, random) => browser.view(drawUrl(random), {}, 'HEAD')],
@@ -197,7 +197,7 @@ const STEPS = [
   ],
 ].flatMap(([weight, step]) => Array(weight).fill(step));
 
-/** What the first visitors do first, so that every seed uses every cookie. */
+/** The first action of each of the first four visitors, so that every seed uses every cookie. */
 const OPENINGS = ['chooseLanguage', 'signIn', 'addToCart', 'signOut'];
 
 /** Lets visitors take their steps concurrently. Resolves with what each has seen, by name. */

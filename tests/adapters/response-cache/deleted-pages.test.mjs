@@ -29,8 +29,9 @@ const fetchWith = (strategy) => (cache, handler) => {
 };
 
 /**
- * Stores `page`, lets one request with `asked` get `answer` after `ageMs`, and resolves with
- * whether the next visitor still gets the page. The origin fails for that visitor.
+ * Stores `page`. After `ageMs`, sends one request with the headers `asked`, to which the origin
+ * responds with `answer`. Resolves with whether the next visitor, for whom the origin fails, still
+ * gets the stored page.
  */
 async function staysAfter(appOf, answer, { asked, ageMs = 3000, page = PAGE, options } = {}) {
   const cache = createCache({ shared: true, storage: 'memory', ...options });

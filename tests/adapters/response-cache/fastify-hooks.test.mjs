@@ -91,7 +91,7 @@ test('a successful write invalidates the stored response', async () => {
   }
 });
 
-/** An app whose hook gives these `fields` to the requests of `USER`. */
+/** Starts an app whose `onRequest` hook adds the headers `fields` to the requests of `USER`. */
 const withFields = (fields, handler) =>
   setUp((app) => {
     app.addHook('onRequest', async ({ headers }) => {

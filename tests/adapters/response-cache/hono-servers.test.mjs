@@ -1,4 +1,4 @@
-/** Hono on servers that leave the global `Request` alone, and pass a stand-in to the app. */
+/** Hono on servers that do not replace the global `Request`, and pass a lookalike to the app. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
@@ -76,7 +76,7 @@ for (const name of ['native-request', 'srvx']) {
   });
 }
 
-/** The other files that start a Hono app on a socket, by the server that they run on here. */
+/** The other test files that start a Hono app on a socket. They run again here on other servers. */
 const ON_SOCKETS = [
   'response-cache/hono-middleware',
   'route-cache/routes-browsers',

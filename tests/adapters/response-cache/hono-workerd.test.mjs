@@ -14,9 +14,9 @@ import { ENDLESS_TIMEOUT_MS, until } from '../../lib/wait.mjs';
 import { project } from '../lib/apps.mjs';
 
 /**
- * A worker whose `/page` handler waits for one `/release` before its head and another before its
- * body. It polls with timers of its own request, so it never resumes if workerd cancels that
- * request.
+ * A worker whose `/page` handler waits for one `/release` before it sends its headers, and for
+ * another before its body. It polls with timers of its own request, so it never resumes if workerd
+ * cancels that request.
  */
 const WORKER = `
 import { Hono } from 'hono';

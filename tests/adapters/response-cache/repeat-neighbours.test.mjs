@@ -22,8 +22,9 @@ const FIELDS = { 'cache-control': 'public, max-age=60', etag: '"1"' };
 const POLL = { 'if-none-match': '"1"' };
 
 /**
- * Each resolves with a function that sends a request. Before the cache, `site.enter(headers)` runs
- * and returns the value of a cookie, if any. That is set last, and `site.leave()` follows.
+ * By framework: starts an app, and resolves with a function that sends a request. Before the cache,
+ * `site.enter(headers)` runs and may return a cookie value. That cookie is set last, and then
+ * `site.leave()` runs.
  */
 const APPS = {
   Hono(site) {
@@ -64,7 +65,10 @@ const APPS = {
   },
 };
 
-/** The cases that cause a repeat: who sends the 304, and whether the cache has a strategy. */
+/**
+ * The cases in which the cache repeats a request: whether middleware or the handler sends the 304,
+ * and whether the cache has a strategy.
+ */
 const WAYS = {
   'a 304 of middleware': {},
   "a handler's 304": { isOwn: true },
@@ -148,7 +152,7 @@ function testRepeat(start, way) {
   });
 }
 
-/** Lets the event loop turn until `isDone`, while timers stand still. */
+/** Yields to the event loop until `isDone` returns true, without advancing the mocked timers. */
 async function turnsUntil(isDone) {
   for (let turns = 0; !isDone(); turns++) {
     assert.ok(turns < 100_000, `${isDone} has not become true without a timer`);
@@ -178,7 +182,7 @@ test("Fastify: a repeat that is held up still has the outer app's Vary", async (
     return (await need('serverless-http')(outer)(event, {})).body;
   };
   await get({ ...POLL, 'x-name': 'ada' });
-  // The cache is idle once it has stopped waiting for the repeat.
+  // `settled` resolves once the cache has stopped waiting for its blocked background request.
   await site.cache.settled();
   resolve();
   await until('the repeat has ended', () => finished === 2);

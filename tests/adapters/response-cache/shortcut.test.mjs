@@ -90,7 +90,7 @@ async function traceOf(steps, start, options, wrap) {
     // Fastify responds to a write before the cache starts to remove the invalidated responses.
     await new Promise(setImmediate);
     await cache.settled();
-    // An error may be refused for more than one reason.
+    // The cache may have several reasons not to store a 500, so only event types are compared.
     const isError = step.response.status === 500;
     const seen = events.splice(0).map((one) => (isError ? one.type : one));
     trace.push({ step, answer, seen, stats: cache.stats() });
@@ -194,7 +194,7 @@ test('Fastify: a hook that overwrites a payload does not change the stored one',
   assert.equal(cache.stats().hits, 2);
 });
 
-/** Returns a step for `traceOf`. */
+/** Returns a step for `traceOf`: a GET of `url`, and the handler's response to it. */
 function visit(url, { headers = {}, status = 200, fields = STORED, ms = 0 } = {}) {
   const response = { status, fields, body: status === 204 ? null : url };
   return { url, method: 'GET', headers, response, ms };
@@ -223,7 +223,10 @@ test('edge cases are the same without the shortcut, too', async () => {
   }
 });
 
-/** Resolves with an app whose cache is in use. Its pages count the calls of the handler. */
+/**
+ * Starts a Hono app, and warms its cache up with one request. Each response body is the number of
+ * earlier handler calls.
+ */
 async function startCounting(cache, strategy) {
   let calls = 0;
   const handler = () => ({ body: `${calls++}`, fields: STORED });
@@ -354,7 +357,7 @@ virtualTest('Hono: no request waits for a response that the cache has failed to 
 test('Fastify: a stream that the cache has failed to take is not kept in memory', async (t) => {
   const [app, stream] = [fastify({ forceCloseConnections: true }), new PassThrough()];
   await app.register(forFastify.responseCache, { cache: sharedCache() });
-  // No `Request` can be made with this field.
+  // The `Request` constructor throws for this header value, which is not Latin-1.
   const onRequest = async ({ headers }) => void (headers['x-name'] = '潮');
   app.get('/', () => 'first');
   app.get('/a', { onRequest }, (_, reply) => reply.headers(STORED).send(stream));

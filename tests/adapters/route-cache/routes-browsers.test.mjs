@@ -74,7 +74,7 @@ function testVaryBy(start) {
       '/a?utm_a=?page=1&page=2',
       '/a;page=2?utm_a=1',
     ];
-    // srvx answers these two with 400.
+    // The srvx server answers the two targets that contain `#` with 400.
     const ambiguous = ['/a?utm_a=#&page=2', '/a#?page=2', ...withoutHash];
     assert.deepEqual([await hitsOf(varied, ambiguous), await keysOf(cache)], [[], []]);
     const plain = ['/a?utm_a=%23%3F;&page=2', `/a?${'&'.repeat(999)}page=2`];
@@ -96,7 +96,10 @@ function testVaryBy(start) {
   });
 }
 
-/** Starts an app whose page has just left the cache. `poll` asks as an open tab does. */
+/**
+ * Starts an app, requests its page and clears the cache. `poll` sends a conditional request with
+ * the page's ETag, as an open tab does.
+ */
 async function polled(start, t, make, hasEtags = true) {
   const site = { cache: new TTLCache(), runs: 0 };
   const handler = (request) => make(request, ++site.runs);
@@ -109,7 +112,7 @@ async function polled(start, t, make, hasEtags = true) {
   return site;
 }
 
-/** A handler that answers validators itself, before it sets its other fields. */
+/** Returns a handler that answers `If-None-Match` with a bare 304, without its other headers. */
 const conditional =
   (fields, body = 'tides') =>
   ({ headers }) =>

@@ -15,7 +15,7 @@ import { browse, Browser, disclosures, namesOf, Site, withClickId } from '../lib
 
 const SEEDS = longer(1, 2);
 const TRAFFIC = longer({ visitors: 12, steps: 40 }, { visitors: 24, steps: 80 });
-/** For the many variants of a set-up. */
+/** A smaller workload, for the tests that run many variants of a set-up. */
 const LESS_TRAFFIC = longer({ visitors: 9, steps: 14 }, { visitors: 12, steps: 50 });
 const BACKENDS = longer(['in memory'], ['in memory', 'on Redis']);
 
@@ -29,8 +29,8 @@ const asInGuide = (guide) => (name) => [guide.cached(name)];
 const uncached = () => () => [];
 
 /**
- * Starts a shop on the guide's set-up with these `changes`, and resolves with the result of
- * `use(site, cache)`. `caching` gets the set-up, and returns the shop's function `cached`.
+ * Starts a shop with the guide's code and these `changes` to it, and resolves with the result of
+ * `use(site, cache)`. `caching` gets the guide's exports, and returns the shop's `cached` function.
  */
 async function withShop(framework, { caching, accounts, ...changes }, use) {
   const guide = await setUp(framework, changes);
@@ -70,8 +70,8 @@ function visit(framework, traffic, given) {
 const originals = new Map();
 
 /**
- * Resolves with what visitors see in a shop without a cache. It has the first middleware only if
- * a cookie is `missing` from the list.
+ * Resolves with what visitors see in a shop without a cache. That shop uses `keepCookies` only if a
+ * cookie is `missing` from its list.
  */
 async function original(framework, traffic, missing) {
   const key = JSON.stringify([framework, traffic, missing]);
@@ -157,7 +157,7 @@ for (const framework of Object.keys(SHOPS)) {
       const { routeCache } = await load(`tidecache/${framework}`);
       const options = { tags: ['product:undefined'], ttl: '5m', isAnonymous };
       const caching = (guide) => () => [routeCache(guide.cache, options)];
-      // Whether one seed finds it depends on the order in which the requests arrive.
+      // Try several seeds, since whether one finds the leak depends on the order of the requests.
       for (let seed = 1; seed <= 50; seed++) {
         const traffic = { seed, ...LESS_TRAFFIC };
         const { seen } = await visit(framework, traffic, { caching, hasNoFilter: true });
@@ -172,7 +172,7 @@ for (const framework of Object.keys(SHOPS)) {
   }
 }
 
-/** How a visitor gets one of the shop's cookies. */
+/** The methods of `Browser` by which a visitor gets one of the shop's cookies. */
 const WAYS_TO_A_COOKIE = ['signIn', 'addToCart', 'chooseLanguage'];
 const PRODUCTS = longer(8, 20);
 

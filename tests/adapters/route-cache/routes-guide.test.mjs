@@ -1,6 +1,6 @@
 /**
  * The examples, recipes and warnings of docs/http/routes.md and of the pages it refers to.
- * routes-cookies.test.mjs has its first middleware, and routes-careless.test.mjs whole shops.
+ * routes-cookies.test.mjs tests `keepCookies`, and routes-careless.test.mjs tests whole shops.
  */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
@@ -25,7 +25,10 @@ async function started(t, framework, app) {
   return server;
 }
 
-/** Sends a request for each of these headers in turn, and resolves with what they have got. */
+/**
+ * Sends one request for each set of headers, sequentially. Resolves with a summary of each
+ * response.
+ */
 async function answers(server, url, ...all) {
   const got = [];
   for (const headers of all) {
@@ -92,7 +95,7 @@ test('the recipe for API keys keeps the responses of partners and of users apart
     await answers(server, '/partners/prices', as('ada'), one, as('bob'), two, STRANGER, one, two),
     ['"ada"', '"one"', '"bob"', '"two"', '401', '"one" (hit)', '"two" (hit)'],
   );
-  // The warning comes once in a process, so this test precedes those that make the mistake.
+  // The warning is logged once per process, so this test precedes those that trigger it.
   assert.equal(warn.mock.callCount(), 0);
 });
 
@@ -141,7 +144,7 @@ test('a deployment that adds a cache for all routes reads no protected response'
   assert.deepEqual(await deploy(['all']), ['401', 'prices', 'prices (hit)', '401']);
   const revoked = (_, response) => response.sendStatus(401);
   assert.deepEqual(await deploy(['all'], revoked), ['401', '401', '401', '401']);
-  // This is why the guide forbids it.
+  // If both caches use one namespace, the hit skips the access check. So the guide forbids that.
   assert.equal((await deploy(['partner-prices'], revoked))[1], 'prices (hit)');
 });
 

@@ -35,7 +35,7 @@ function stalling(length = 1) {
   return Object.assign(stream, { isCancelled: false });
 }
 
-/** Cancels the body of a response, and resolves with whether that has reached `stream` at once. */
+/** Cancels the body of a response, and resolves with whether `stream` is cancelled within 1 ms. */
 async function reaches(response, stream) {
   void response.body.cancel();
   await elapse(1);
@@ -52,7 +52,7 @@ test('keepCookies: filters immutable headers too, but not those of an upgrade', 
   ]) {
     for (const isImmutable of [false, true]) {
       const request = new Request('http://shop.test/', { headers });
-      // As in workerd.
+      // Simulate workerd, where request headers are immutable.
       if (isImmutable) Object.assign(request.headers, { delete: assert.fail, set: assert.fail });
       assert.equal(await (await app.fetch(request)).text(), expected);
     }
@@ -162,7 +162,7 @@ for (const [name, [outer, isStored]] of Object.entries(BEHIND_304)) {
   });
 }
 
-/** The headers of a first request, and what its handler does. */
+/** Responses that are not stored. Each has the headers of the first request, and its handler. */
 const NOT_STORED = {
   'a 500': [{}, counting({}, 500)],
   'a thrown value that is no Error': [{}, () => Promise.reject('no database')],
@@ -238,8 +238,8 @@ test('routeCache: a handler that runs without validators learns of a late abort'
 });
 
 /**
- * Starts a load that takes 30 seconds. Resolves when the wait of a second request has run out, and
- * its handler has returned `response`. Later handlers answer immediately.
+ * Starts a load that takes 30 seconds. Resolves when a second request has stopped waiting for it,
+ * and its own handler has returned `response`. Later handlers respond immediately.
  */
 async function afterWaiting(response, options) {
   const site = new HonoSite((context, run) => {
@@ -266,7 +266,7 @@ virtualTest('routeCache: only a whole or too large body overtakes a slow load', 
 });
 
 virtualTest('routeCache: after a wait has run out, a cancellation reaches a stream', async () => {
-  // The body is too large to wait for, or the slow load has ended.
+  // Two cases: the body is too large to store, or the client cancels after the slow load has ended.
   for (const [length, ms] of [
     [1_000_001, 1],
     [1, 21_000],
@@ -287,7 +287,7 @@ virtualTest('routeCache: waitUntil lasts until an overtaken load is overdue', as
   assert.equal(site.runs, 3);
 });
 
-// The server replaces the global `Response` for good, so these tests come last.
+// `@hono/node-server` permanently replaces the global `Response`, so these tests come last.
 test("routeCache: a response that the handler writes to Node's is not stored", async (t) => {
   const site = new HonoSite(({ env }, run) => {
     env.outgoing.writeHead(200).write(`${run}`);

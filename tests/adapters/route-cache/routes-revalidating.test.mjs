@@ -68,7 +68,10 @@ const APPS = {
   },
 };
 
-/** Lets a visitor revalidate thrice after a restart. Resolves with the runs and a way to ask. */
+/**
+ * Restarts an app with an empty cache, and sends three conditional requests of one visitor.
+ * Resolves with the handler's call count, `runs`, and the request functions `get` and `poll`.
+ */
 async function afterRevalidating(t, start, headers, more) {
   const site = { runs: 0 };
   const fields = { 'content-type': 'text/html', 'cache-control': 's-maxage=600', ...more };

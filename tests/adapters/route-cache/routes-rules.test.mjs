@@ -103,7 +103,10 @@ test('routeCache: a Content-Length above 1,000,000 ends all waits with the head'
   }
 });
 
-/** The headers of a request, the fields of its response, a pause, and whether it replaces a 500. */
+/**
+ * Each row: the request headers, the response headers, the milliseconds until the handler fails
+ * with a 500, and whether the stale response is served instead.
+ */
 const FALLBACKS = [
   [{}, control('max-age=0, stale-if-error=60'), 1, true],
   [{}, control('stale-if-error=60', { expires: '0' }), 1, true],
@@ -176,7 +179,7 @@ test('routeCache: a request without Host bypasses the cache', async (t) => {
   const cached = forNode.routeCache(new TTLCache(), { ttl: '1m' });
   let runs = 0;
   const server = http.createServer((request, response) => {
-    // As in HTTP/1.0, which Node's client cannot send.
+    // Simulate an HTTP/1.0 request without `Host`, which Node's client cannot send.
     delete request.headers.host;
     cached(request, response, () => response.end(`${++runs}`));
   });
@@ -220,8 +223,8 @@ test('routeCache: an encoded body varies by the Accept-Encoding of outer middlew
 const APPEND = { append: true };
 
 /**
- * A field, what earlier middleware sets it to for a miss and for a hit, the handler's arguments to
- * `context.header` after the name, and the field of the hit.
+ * Each row: a header name, the values that earlier middleware sets for the miss and for the hit,
+ * the handler's arguments to `context.header` after the name, and the expected value in the hit.
  */
 const FIELDS = [
   ['link', '<ada>', '<bob>', ['<page>', APPEND], '<bob>, <page>'],
@@ -287,7 +290,10 @@ test('routeCache: a hit has its Age, and only a 200 becomes a 304', async () => 
   }
 });
 
-/** Returns a value in the stored format, whose head claims `excess` bytes more than it has. */
+/**
+ * Returns a cached response in the stored format. The length prefix of its JSON metadata is too
+ * large by `excess` bytes.
+ */
 function pageOf(changes, body = 'tea', excess = 0) {
   const times = { storedAt: Date.now(), age: 0, ttl: 60_000, whileRevalidate: 0, ifError: 0 };
   const rest = { vary: [], variant: '', isForGuests: false, hasLateTags: false };
@@ -343,7 +349,7 @@ test("isAnonymous: a second cache that borrows ttl asks the first one's again", 
     },
   );
   assert.equal(await signingIn.bodies({ 'x-user': 'ada' }, {}, {}), '1 2 2');
-  // A public response does not need that `ttl`.
+  // A public response has its own lifetime, so the first cache's `isAnonymous` does not matter.
   assert.equal(await siteOf(() => false, counting(PUBLIC)).bodies({}, {}), '1 1');
 });
 

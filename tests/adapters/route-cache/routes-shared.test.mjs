@@ -18,7 +18,7 @@ import { ask, gate, open } from '../lib/route-client.mjs';
 import { appBlock, imported, LISTEN, redisBlock, replaced } from '../lib/route-guide.mjs';
 
 const FRAMEWORKS = ['Express 5', 'Hono', 'Fastify'];
-/** Longer than the `maxTtl` of nodes. */
+/** The `max-age` is longer than the `maxTtl` of the nodes. */
 const PUBLIC = { 'cache-control': 'public, max-age=31536000' };
 
 const redis = await RedisServers.start(PROGRAMS.redis);
@@ -68,7 +68,10 @@ function routeOn(backend, framework, fieldsOf, held = 1) {
   return routes.set(url, route).get(url);
 }
 
-/** Asserts that a burst gets a new page, from one run of the handler while its lease lasts. */
+/**
+ * Asserts that a burst of requests gets a new response. The handler must run only once, unless the
+ * load's lease may have expired.
+ */
 async function assertOneRunFor(route) {
   const [next, lease] = [route.runs + 1, new LeaseTimer()];
   const pages = new Set(await route.burst());
@@ -148,7 +151,10 @@ for (const backend of ['Redis', 'nodes']) {
   }
 }
 
-/** Returns a further client of Redis, which shares no load with the others, and what it sends. */
+/**
+ * Returns a separate `DistributedCache` on Redis, as another process would have, and a spy on the
+ * commands that it sends.
+ */
 function cacheOnRedis(t) {
   const { client } = LIBRARIES.ioredis.single(redis.port);
   lengthenLeases(client);
@@ -160,7 +166,7 @@ function cacheOnRedis(t) {
   return { cache, sent };
 }
 
-/** Whether a client has asked who holds a lease, which it does only while it waits for that. */
+/** Whether a client has read a lease key, which it does only while it waits for another's load. */
 const isWaiting = ({ sent }) =>
   sent.calls.some(({ arguments: [{ name, args }] }) => name === 'get' && /lease:/.test(args[0]));
 
@@ -183,7 +189,8 @@ for (const [name, start] of Object.entries(CHAINS)) {
     await until('the requests arrive', () => arrivals === 5);
     for (const { sent } of clients) sent.resetCalls();
     await until('they wait', () => clients.slice(1).every(isWaiting));
-    // A shorter load leaves no note.
+    // The load must last 20 ms. After a shorter load that stored nothing, the cache does not write
+    // the Redis key that reports this to waiting clients.
     await letTimePass(20);
     const now = Date.now() + 1_000;
     t.mock.method(Date, 'now', () => now);
@@ -197,7 +204,7 @@ for (const [name, start] of Object.entries(CHAINS)) {
 test('the example shares its pages, and a write removes them', async () => {
   const lease = new LeaseTimer();
   const printed = await run(process.execPath, ['examples/routes/main.mjs']);
-  // If a lease ends, the handler runs once in each process.
+  // If the lease expires, the handler runs once in each of the two processes, so there are 18 hits.
   const usual = lease.mayHaveEnded ? printed.replaceAll(' 18 from ', ' 19 from ') : printed;
   assert.deepEqual(usual.split('\n'), [
     '20 requests to 2 processes, 19 from the cache: <h1>Product 7 costs 4.99</h1>',

@@ -1,4 +1,9 @@
-/** When requests stop waiting for a slow handler of `routeCache`: on sockets, in virtual time. */
+/**
+ * When requests stop waiting for a slow handler of `routeCache`: on sockets, in virtual time.
+ *
+ * A request waits ten seconds for a running load, and then runs its own handler. If that succeeds,
+ * it *overtakes* the load. A load that still runs a second later is *overdue*: nobody waits for it.
+ */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { describe } from 'node:test';
@@ -19,7 +24,7 @@ async function* stream(ms) {
   yield Buffer.from('head');
 }
 
-/** The handlers, by the field `x-handler`. */
+/** The handlers. A request selects one with its `x-handler` header. */
 const HANDLERS = {
   quick: () => ({ body: 'quick' }),
   slow: () => elapse(15_000).then(() => ({ body: 'slow' })),

@@ -37,7 +37,7 @@ for (const [version, Version] of Object.entries({ 5: Keyv, 6: Keyv6 })) {
     const { mock } = t.mock.method(promises, 'open');
     await keyv.clear();
     assert.equal(await sizeAfterKill(), 1);
-    // The folder is opened for reading, to sync it.
+    // Do not count read-only opens: those open the folder, to fsync it.
     const writes = mock.calls.filter((call) => call.arguments[1] !== 'r').length;
     assert.ok(writes <= 2, `${writes} writes`);
   });

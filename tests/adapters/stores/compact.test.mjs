@@ -30,7 +30,10 @@ function openBoth(t) {
   });
 }
 
-/** Resolves with whether Redis has a compact value, also in an envelope, in a key of this test. */
+/**
+ * Resolves with whether any Redis key of this test holds a value in the compact format (3), either
+ * directly or inside an envelope (64).
+ */
 async function hasCompactValue(t) {
   const values = await client.mgetBuffer(await client.keysBuffer(`${t.name}/*`));
   return values.some((bytes) => (bytes?.[2] === 64 ? bytes[22] : bytes?.[2]) === 3);

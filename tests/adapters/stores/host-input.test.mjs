@@ -1,4 +1,7 @@
-/** Adapters store what the host's own store does, and warn of what they cannot use. */
+/**
+ * The adapters for Keyv, unstorage and Apollo (the "hosts") accept the same input as each host's
+ * own store, and warn about input that they cannot use.
+ */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
@@ -13,7 +16,10 @@ const { Keyv } = await load('keyv');
 const { Keyv: Keyv6 } = await load('keyv6');
 const { createStorage } = await load('unstorage');
 
-/** Each returns its host over a cache, or over its own store, and the last argument of `set`. */
+/**
+ * Each returns the host library on `cache`, or on its own store if there is no cache, and the
+ * options argument for its `set`.
+ */
 const HOSTS = {
   Keyv: (cache, ttl) => [new Keyv({ store: cache ? keyvStore(cache) : new Map(), ttl })],
   unstorage: (cache, ttl) => [createStorage({ driver: cache && unstorageDriver(cache) }), { ttl }],

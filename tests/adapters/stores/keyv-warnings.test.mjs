@@ -18,7 +18,10 @@ const { Keyv: Keyv6 } = await load('keyv6');
 const ADAPTER = pathToFileURL(path.join(project, 'node_modules/tidecache/keyv.js'));
 let copies = 0;
 
-/** Resolves with a copy of the adapter that has given no warning yet, and with its warnings. */
+/**
+ * Imports a fresh copy of the adapter, which has not warned yet. Resolves with its `keyvStore`, and
+ * an array that collects the warnings.
+ */
 async function start(t) {
   const warnings = [];
   t.mock.method(console, 'warn', (line) => warnings.push(line));
@@ -36,7 +39,7 @@ function shared(t, driver = new ListedRows().driver()) {
 
 const twice = (one) => [one, one];
 
-/** Each returns the stores of two Keyvs. */
+/** Set-ups in which two Keyvs share their keys. Each returns the two stores. */
 const MIXED = {
   'one TTLCache': (keyvStore) => twice(local()).map((cache) => keyvStore(cache)),
   'one store': (keyvStore) => twice(keyvStore(local())),

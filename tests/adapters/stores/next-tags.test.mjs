@@ -1,4 +1,8 @@
-/** The Next.js handlers on caches that lose entries, and alongside the handlers of 0.2.0. */
+/**
+ * Tag revalidation in the Next.js handlers, on caches that lose entries and alongside the handlers
+ * of 0.2.0. A tag's *marker* is the entry that records when the tag was revalidated. A lost marker
+ * is rebuilt from the *log*, an entry that lists the latest revalidations.
+ */
 import assert from 'node:assert/strict';
 import path from 'node:path';
 import test from 'node:test';
@@ -19,7 +23,7 @@ const older = await import(pathToFileURL(path.join(packageOf(releasedProject(THI
 const YEAR = 31_536_000;
 const range = (length) => Array.from({ length }, (_, at) => at);
 
-/** Both clocks run ahead by `skipped`, so that no two steps have the same time. */
+/** `Date.now` and `performance.now` run ahead by `skipped`, so no two steps have the same time. */
 let skipped = 0;
 const realNow = performance.now.bind(performance);
 performance.now = () => realNow() + skipped;
@@ -61,12 +65,17 @@ const HANDLERS = {
   },
 };
 
-/** Removes what a cache knows about single tags. */
+/**
+ * Deletes the entries of all individual tags, as an eviction would, but keeps the revalidation log.
+ */
 function loseTags(cache) {
   return cache.deleteMany([...cache.sync.keys()].filter((key) => /-tag:(?!.*:log$)/.test(key)));
 }
 
-/** Compares with a model. If `loses`, any entry may be lost, and any read may be a miss. */
+/**
+ * Runs random operations, and compares each read with a model. If `loses`, the revalidation log may
+ * be lost too, so any read may be a miss.
+ */
 async function search(open, random, loses) {
   const [TAGS, PATHS] = [range(6).map((at) => `t${at}`), range(12).map((at) => `_N_T_/${at}`)];
   const cache = new TTLCache({ maxSize: 1_000 });
@@ -178,7 +187,7 @@ for (const [name, open] of Object.entries(HANDLERS)) {
 
   test(`${name}: this version and 0.2.0 share entries and revalidations`, async () => {
     for (const bits of range(8)) {
-      // A function that knows only the declared types of values.
+      // This `weigh` handles only the documented value types, and throws for others.
       const weigh = (held) =>
         typeof held === 'number' || Array.isArray(held) ? 1 : JSON.stringify(held.value).length;
       const cache = new TTLCache({ maxWeight: 1e6, weigh });

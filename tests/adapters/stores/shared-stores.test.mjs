@@ -1,4 +1,7 @@
-/** The adapters on a cache that is shared and lists its keys, with long keys and grown values. */
+/**
+ * The store adapters on a `DistributedCache` that can list its keys: `clear`, iteration, long keys,
+ * and values that grow too large.
+ */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import fs from 'node:fs';
@@ -50,7 +53,10 @@ function open(t, options) {
   return cache;
 }
 
-/** Resolves with the warnings of another process, which knows no Keyv of this one. */
+/**
+ * Writes `keys` and calls `clear` with a Keyv in another process, which knows nothing of the Keyvs
+ * in this one. Resolves with its warnings.
+ */
 async function clearElsewhere(t, version, options, keys = []) {
   const place = { project, port: server.port, prefix: `${t.name}/`, timeout };
   const program = fileURLToPath(new URL('../lib/keyv-process.mjs', import.meta.url));

@@ -1,4 +1,4 @@
-/** Whole apps in Express. README.md describes the search. */
+/** A randomized test of whole Express apps, with and without a cache. See README.md. */
 import { testWholeApps } from './lib/search.mjs';
 import { build } from './lib/express.mjs';
 

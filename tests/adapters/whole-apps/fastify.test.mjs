@@ -1,4 +1,4 @@
-/** Whole apps in Fastify. README.md describes the search. */
+/** A randomized test of whole Fastify apps, with and without a cache. See README.md. */
 import { testWholeApps } from './lib/search.mjs';
 import { build } from './lib/fastify.mjs';
 

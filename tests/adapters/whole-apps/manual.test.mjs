@@ -1,4 +1,4 @@
-/** The search for whole apps excuses only what the manual tells users. */
+/** Checks that the manual documents every rule and limit that the whole-app tests tolerate. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 

@@ -94,7 +94,7 @@ async function checkNextPages(caches) {
   };
   await Promise.all(tags.map((tag, at) => handlers[at % 2].set(`/${tag}`, pageOf(tag))));
   assert.deepEqual((await handlers[1].get('/a')).value, pageOf('a'));
-  // The two take turns at the log of revalidations, by a lease.
+  // Both handlers write the revalidation log concurrently. A lease serializes their writes.
   await Promise.all(['a', 'b', 'c'].map((tag, at) => handlers[at % 2].revalidateTag(tag)));
   for (const handler of handlers) {
     const found = await Promise.all(tags.map((tag) => handler.get(`/${tag}`)));

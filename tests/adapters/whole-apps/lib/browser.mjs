@@ -13,7 +13,7 @@ export class Browser {
   #app;
   #isSignedIn = false;
   #cookies = new Map();
-  /** The last 200 of each site. */
+  /** The browser's cache: the last 200 response of each site. */
   #copies = new Map();
 
   constructor(who, app) {
@@ -63,7 +63,8 @@ export class Browser {
   /** Returns the headers that a kind of visit adds. */
   conditions({ how, site }) {
     const { etag, 'last-modified': modified } = this.#copies.get(site)?.headers ?? {};
-    // A date cannot tell one user's file from another's.
+    // `If-Modified-Since` cannot tell users' files apart, so it is sent only if all get the same
+    // page.
     const isDated = modified && this.#app.shows === 'nothing';
     const byDate = isDated ? { 'if-modified-since': modified } : {};
     const validators = etag ? { 'if-none-match': etag } : byDate;

@@ -7,7 +7,10 @@ import http from 'node:http';
 import http2 from 'node:http2';
 import { gunzipSync } from 'node:zlib';
 
-/** In virtual time. The caches let a request wait for another one for twice as long. */
+/**
+ * The virtual time after which a request counts as stalled. The caches let a request wait for
+ * another one for twice as long.
+ */
 export const STALL_MS = 5_000;
 
 const HOST = 'shop.test';
@@ -20,7 +23,7 @@ export async function serve(listener, host) {
   }
   const isHttp2 = host.endsWith('h2');
   const server = (isHttp2 ? http2 : http).createServer(listener).listen(0, '127.0.0.1');
-  // This timer is real, so it would close connections on a busy machine.
+  // The keep-alive timer runs in real time, so it would close connections on a busy machine.
   server.keepAliveTimeout = 0;
   await once(server, 'listening');
   const url = `http://127.0.0.1:${server.address().port}`;

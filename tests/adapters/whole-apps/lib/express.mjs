@@ -1,4 +1,4 @@
-/** Apps in Express, and the same middleware around Hono and Fastify. */
+/** Builds the Express app of a plan, and the Express middleware around Hono and Fastify apps. */
 import { randomUUID } from 'node:crypto';
 import { pipeline, Readable } from 'node:stream';
 import { promisify } from 'node:util';
@@ -28,9 +28,10 @@ passport.deserializeUser((name, done) => done(null, name));
 
 export const factsOf = (request) => (request.facts ??= {});
 
-/** Returns the exchange of Node's request and response. */
+/** Wraps Node's request and response in the framework-neutral `exchange` of site.mjs. */
 export function nodeExchangeOf(request, response, facts = factsOf(request)) {
-  // A handler goes on after a timeout, and after it has written to the response itself.
+  // The headers may be sent already: a handler continues after a timeout, and after it has written
+  // to the response itself.
   const set = (name, value) => response.headersSent || response.setHeader(name, value);
   const cookies = () => [response.getHeader('set-cookie') ?? []].flat();
   return {
@@ -51,7 +52,10 @@ const step = (work) => (request, response, next) => {
 const onlyIf = (test, middleware) => (request, response, next) =>
   test(request) ? middleware(request, response, next) : next();
 
-/** Each returns middleware, or a list of it. Express makes ETags itself. */
+/**
+ * The middleware factories, by layer name. Each returns a middleware or a list. Express makes ETags
+ * itself.
+ */
 const LAYERS = {
   cors: () => need('cors')({ origin: ORIGINS, credentials: true }),
   helmet: () => helmet(),
@@ -136,13 +140,15 @@ function session({ isEager = false, isInCookie }, app, world) {
   return [...sessions, need('connect-flash')(), offer];
 }
 
-/** Returns the Express middleware of one place. */
+/** Returns the Express middleware for `place`, which is `'outer'`, `'before'` or `'after'`. */
 export function middlewareAt(place, app, world) {
   const layers = app.layers.filter((layer) => layer.place === place);
   return layers.flatMap((layer) => LAYERS[layer.name](layer, app, world));
 }
 
-/** Returns an Express app with `keepCookies` and the middleware of one place. */
+/**
+ * Returns an Express app with `keepCookies`, if the plan uses it, and the middleware for `place`.
+ */
 export function expressWith(place, app, world, tidecache) {
   const express = need(app.host === 'express4' ? 'express4' : 'express')();
   express.set('trust proxy', app.trustsProxy).set('env', 'test');
@@ -152,7 +158,7 @@ export function expressWith(place, app, world, tidecache) {
   return express;
 }
 
-/** Returns a listener of requests. Without a `store`, the app has no cache. */
+/** Returns the app as a Node request listener. Without a `store`, the app has no cache. */
 export function build(app, world, tidecache, store) {
   const express = expressWith('before', app, world, tidecache);
   const after = middlewareAt('after', app, world);

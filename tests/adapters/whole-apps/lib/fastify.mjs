@@ -1,4 +1,4 @@
-/** Apps in Fastify. */
+/** Builds the Fastify app of a plan. */
 import { randomUUID } from 'node:crypto';
 import { Readable } from 'node:stream';
 
@@ -32,7 +32,7 @@ const step = (work) => (fastify) =>
 /** Each returns a function that adds the layer to Fastify, or a list of such functions. */
 const LAYERS = {
   cors: () => plugin('cors', { origin: ORIGINS, credentials: true }),
-  // The plugin can be registered only once.
+  // @fastify/helmet can be registered only once, and the `nonce` layer registers it too.
   helmet: (_, app) => (app.nonce && app.nonce.place !== 'outer' ? [] : plugin('helmet')),
   nonce: () => [
     plugin('helmet', { enableCSPNonces: true }),
@@ -124,7 +124,7 @@ function session({ isEager = false }, app, world) {
   ];
 }
 
-/** Resolves with a listener of requests. Without a `store`, the app has no cache. */
+/** Resolves with the app as a Node request listener. Without a `store`, the app has no cache. */
 export async function build(app, world, tidecache, store) {
   const http2 = app.host === 'fastify-h2';
   const fastify = need('fastify')({ trustProxy: app.trustsProxy, http2, pluginTimeout: 0 });

@@ -1,4 +1,7 @@
-/** Apps in Hono. `@hono/node-server` replaces the global `Response`, so they need their own process. */
+/**
+ * Builds the Hono app of a plan. `@hono/node-server` replaces the global `Response`, so these apps
+ * need their own process.
+ */
 import { randomUUID } from 'node:crypto';
 import path from 'node:path';
 
@@ -37,7 +40,7 @@ function factsOf(context) {
 const exchangeOf = (context) => ({
   facts: factsOf(context),
   header: (name) => context.req.header(name),
-  // `context.res` would make a response, which changes how Hono merges headers.
+  // Reading `context.res` early would create a response, which changes how Hono merges headers.
   get: (name) => (context.finalized ? context.res : context.body(null)).headers.get(name),
   set: (name, value) => context.header(name, value),
   addCookie: (name, value) => context.header('set-cookie', `${name}=${value}`, { append: true }),
@@ -52,7 +55,7 @@ const step = (work) => async (context, next) => {
 const onlyIf = (test, middleware) => (context, next) =>
   test(context) ? middleware(context, next) : next();
 
-/** Each returns middleware, or a list of it. */
+/** The middleware factories, by layer name. Each returns a middleware or a list. */
 const LAYERS = {
   cors: () => cors({ origin: ORIGINS, credentials: true }),
   helmet: () => secureHeaders(),
@@ -148,7 +151,10 @@ function session(_, app, world) {
   return [sessionMiddleware({ store }), offer];
 }
 
-/** Returns a listener of requests, which also has `fetch`. Without a `store`, there is no cache. */
+/**
+ * Returns the app as a Node request listener, which also has `fetch`. Without a `store`, the app
+ * has no cache.
+ */
 export function build(app, world, tidecache, store) {
   const hono = new Hono();
   const { fetch } = hono;
@@ -199,7 +205,7 @@ function send({ status, kind, text, parts, file, to }, context) {
   const headers = { ...Object.fromEntries(context.body(null).headers), ...html };
   if (kind === 'raw' && outgoing && !context.finalized) {
     setImmediate(() => outgoing.headersSent || outgoing.writeHead(status, headers).end(text));
-    // A copy, since middleware adds headers to it.
+    // Return a copy of the shared constant, since middleware adds headers to it.
     return new NodeResponse(null, RESPONSE_ALREADY_SENT);
   }
   return kind === 'response' ? new Response(text, { headers }) : context.html(text, status);

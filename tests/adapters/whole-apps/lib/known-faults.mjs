@@ -1,6 +1,7 @@
 /**
- * Faults that a release had. Each has a plan, because a seed changes its meaning with `plan.mjs`.
- * With that `release`, the plan shows a fault of that `kind` in each of the `frameworks`.
+ * Regression cases: bugs of earlier releases. Each is an explicit plan, because a seed's plan
+ * changes whenever `plan.mjs` does. With its `release`, the plan shows a fault of its `kind` in
+ * each of its `frameworks`.
  */
 import { BEFORE, EXPECT_HITS, EXPIRE, get, PRIVATE, PUBLIC, PUBLIC_OR_STALE } from './pinned.mjs';
 import { PUBLIC_PAGE, PURGE, revalidate, signIn, USERS_PAGE } from './pinned.mjs';

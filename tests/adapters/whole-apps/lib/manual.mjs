@@ -1,6 +1,6 @@
 /**
- * What the oracle takes from the manual. `manual.test.mjs` checks that each quote is there, so the
- * search excuses nothing that users are not told.
+ * The rules and limits from the manual that `oracle.mjs` relies on. `manual.test.mjs` checks that
+ * each quote is in the manual, so the tests tolerate only documented behaviour.
  */
 import { reusableFor } from './oracle.mjs';
 import { BEFORE, EXPECT_HITS, EXPIRE, get, PRIVATE, PUBLIC, PUBLIC_OR_STALE } from './pinned.mjs';
@@ -34,7 +34,7 @@ export const RULES = {
   ],
 };
 
-/** Whether a layer sets its header while Node writes the head. */
+/** Whether a middleware layer sets its header inside Node's `writeHead`. */
 const isInHead = (layer) =>
   layer?.when === 'head' || (layer?.when === 'late' && layer.place === 'outer');
 
@@ -43,20 +43,23 @@ const isOnNode = (layer) => layer?.isOnNode || layer?.place === 'outer' || isInH
 
 const allowsStale = ({ control, lifetime }) => `${control} ${lifetime?.what}`.includes('stale');
 
-/** Whether a layer leaves out responses other than a 200, or other than HTML. */
+/** Whether a middleware layer sets its header only on 200 responses, or only on HTML. */
 const marksOnlyPages = (mark) => mark?.when !== 'early' && /200|html/.test(mark?.only);
 
 const plan = (framework, config, ...steps) => ({ framework, config, steps });
 
 const MISSES = ['no hits', 'no refill'];
 const WRONG_PAGES = ['content', 'status', 'header'];
-/** The headers of the apps' users that the cache knows as credentials. */
+/**
+ * The request headers that identify a user in these apps, and that the cache treats as credentials.
+ */
 const CREDENTIALS = ['cookie', 'authorization', 'x-api-key', 'x-forwarded-user'];
 
 /**
- * The faults that the manual states as limits. `applies` gets a fault of one of the `kinds`, merged
- * with its sighting, the `app`, and the `history` of all sightings. The `example` is a plan that
- * shows the limit today, so a limit that is gone does not stay in this list.
+ * The faults that the manual documents as limits. `applies` gets a fault of one of the `kinds`,
+ * merged with its sighting (see `oracle.mjs`), the `app`, and the `history` of all sightings. The
+ * `example` is a plan that must still show the limit, so that a fixed limit cannot stay in this
+ * list.
  */
 export const LIMITS = [
   {
@@ -351,7 +354,8 @@ export const LIMITS = [
       [ROUTES]: 'A `Vary` that you set before `routeCache` counts even if the handler replaces it',
       [MIDDLEWARE]: 'A `Vary` of earlier middleware counts even if the handler replaces it.',
     },
-    // So the cache stores the visitor's own page, although the final headers do not allow it.
+    // The replaced `Vary: Cookie` still counts, so the cache stores the visitor's own page,
+    // although the final headers do not allow it.
     applies({ app, view, now, earlier, trouble }) {
       const isOwnPage = (answer) => {
         const kept = { ...answer, headers: { ...answer.headers, vary: 'cookie' } };

@@ -16,7 +16,7 @@
  */
 import { newsOf } from './site.mjs';
 
-/** The caches count whole seconds. */
+/** The tolerance for lifetimes, since the caches count whole seconds. */
 const ROUNDING_MS = 2_000;
 /** The `ttl` of `routeCache`. */
 const TTL_SECONDS = 60;
@@ -24,7 +24,7 @@ const TTL_SECONDS = 60;
 /** Headers that a cache or the transport may change, or that differ for each response. */
 const UNSTABLE =
   /^(age|cache-status|date|connection|keep-alive|transfer-encoding|content-(length|encoding)|accept-ranges|set-cookie|x-request-id|(x-)?ratelimit.*)$/;
-/** The headers of some layers, which depend on the request. */
+/** By middleware layer: the response headers that it derives from the request. */
 const HEADERS_OF_LAYER = { cors: /^access-control-/, account: /^x-account$/ };
 
 const secondsOf = (control, name) => Number(new RegExp(`${name}=(\\d+)`).exec(control)?.[1] ?? 0);
@@ -34,7 +34,10 @@ const withoutRandom = (text = '') => text.replace(/~[^~]*~/g, '~').replace(/nonc
 const ownersIn = (text) => [...text.matchAll(/SECRET(?:\(|%28)(\w+)/g)].map(([, name]) => name);
 const fault = (kind, text, details) => ({ kind, text, ...details });
 
-/** Returns the names in `Vary`. Compression outside the cache runs again, so it needs none. */
+/**
+ * Returns the names in `Vary`, except `Accept-Encoding`: compression outside the cache runs again
+ * for each hit.
+ */
 function varyOf({ headers: { vary = '' } }) {
   const names = new Set(vary.toLowerCase().split(/ *, */));
   return [...names].filter((name) => name !== '' && name !== 'accept-encoding').sort();
@@ -73,13 +76,13 @@ export function reusableFor(app, source, request, isFailing = false) {
   return secondsOf(control, 's-maxage') || secondsOf(control, 'max-age') + staleSeconds;
 }
 
-/** Returns the faults of a sighting, each as `{ kind, text }`. */
+/** Checks one visit of the cached app, and returns its faults, each as `{ kind, text }`. */
 export function faultsOfSighting(app, seen) {
   const compared = isJudged(app, seen) ? [faultOfPage(app, seen), faultOfToken(seen)] : [];
   return [faultOfCookies(seen), ...compared, faultOfNews(seen)].filter(Boolean);
 }
 
-/** Whether the control's answer to a plain GET says what this visitor has to see. */
+/** Whether this visit can be compared with the uncached app's response to a plain GET. */
 function isJudged(app, { how, leaves, trouble, view, now }) {
   const { status } = view;
   const isPartOrNone = how === 'head' || view.isCopy || status === 206;
@@ -87,13 +90,14 @@ function isJudged(app, { how, leaves, trouble, view, now }) {
     how === 'bad range' && status === 416,
     how === 'if-match' && status === 412,
     leaves && status === 'broken',
-    // The failure of a stream does not show without a body, or in its first part.
+    // A stream's failure is not visible in a response without a body, or with only its first bytes.
     trouble === 'cut' && isPartOrNone,
     // The frameworks end a failed stream in different ways, depending on what they have buffered.
     trouble === 'cut' && app.body === 'stream' && status !== 'stalled',
-    // Without a cache too, Fastify cannot answer HEAD with a `Response`,
+    // Fastify cannot answer HEAD with a `Response`, even without a cache.
     how === 'head' && status === 500 && app.body === 'response',
-    // and Hono loses a body that the handler writes itself if middleware adds a header.
+    // Even without a cache, Hono loses a body that the handler writes itself if middleware adds a
+    // header.
     now.status === 200 && now.body === '',
   ];
   return !exceptions.some(Boolean);
@@ -124,14 +128,14 @@ function faultOfPage(app, seen) {
 
 /** Returns the earlier answers that a shared cache could still use for this request. */
 function reusableAnswers(app, { now, earlier, trouble }) {
-  // The access check comes before the cache.
+  // The access check runs before the cache, so a rejected request must never get a hit.
   if (now.status === 401) return [];
   const isSame = (one, other) =>
     one.status === other.status && withoutRandom(one.body) === withoutRandom(other.body);
   return earlier.filter((source) => {
     const seconds = reusableFor(app, source, now.request, trouble !== undefined);
     if (source.isPurged || seconds === 0) return false;
-    // Each later answer with the same content may have confirmed it.
+    // Any later response with the same content may have revalidated it, and restarted its lifetime.
     const confirmedAt = earlier.findLast((answer) => isSame(answer, source)).at;
     return now.at - confirmedAt < seconds * 1000 + ROUNDING_MS;
   });
@@ -157,7 +161,7 @@ function faultOfNonce({ view, now }) {
     : undefined;
 }
 
-/** Each header has to be as in one of the `sources` of the page. */
+/** Returns a fault unless each header matches the uncached response or one of `sources`. */
 function faultOfHeaders(app, { who, how, view, now }, sources) {
   // Fastify's hooks see the type of a `Response` only in a hit.
   const isTypeSeenLate = app.framework === 'fastify' && app.body === 'response';
@@ -172,9 +176,9 @@ function faultOfHeaders(app, { who, how, view, now }, sources) {
     Object.entries(HEADERS_OF_LAYER).some(([layer, names]) => {
       return names.test(name) && runsForHits(app, layer) && now.status === view.status;
     });
-  // The hit of a stream has a length, so middleware may give it an `ETag`.
+  // A hit for a streamed body has a known length, so middleware may add an `ETag` to it.
   const isNewEtag = !now.headers.etag || app.body === 'stream';
-  // Middleware may make it from a random text, or from compressed bytes.
+  // Middleware may compute the `ETag` from a body with random parts, or from compressed bytes.
   const isOtherText =
     view.body.includes('~') || !sources.some((it) => isAs('content-encoding', it));
   const isAnyEtag = isNewEtag || isOtherText;

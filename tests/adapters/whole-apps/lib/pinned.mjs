@@ -1,4 +1,4 @@
-/** Parts of the plans that are written out instead of drawn. */
+/** Building blocks for the fixed plans in `known-faults.mjs` and `manual.mjs`. */
 
 export const get = (who) => [{ who, how: 'get' }];
 export const revalidate = (who) => [{ who, how: 'revalidate' }];

@@ -9,7 +9,9 @@
  */
 import { drawFeatures, someOf } from '../../../lib/swarm.mjs';
 
-/** The ways to serve each framework. The first is the plainest, and repeats are drawn more often. */
+/**
+ * The ways to serve each framework. The first is the simplest. Duplicates are picked more often.
+ */
 const HOSTS = {
   express: ['express', 'express4'],
   hono: ['hono', 'hono', 'hono-h2', 'hono-fetch', 'hono-in-express', 'hono-in-express'],
@@ -40,7 +42,7 @@ const DEFAULTS = {
   trustsProxy: false,
   /** What the page depends on. */
   shows: 'nothing',
-  /** How the handler sends it. */
+  /** The kind of response body that the handler sends. */
   body: 'html',
   /** The handler's `Cache-Control`. */
   control: '',
@@ -68,7 +70,10 @@ const RARE_VISITS = ['reload', 'head', 'range', 'bad range', 'if-match'];
 const KINDS_OF_VISIT = [...Array(8).fill('revalidate'), 'get', 'get', 'get', ...RARE_VISITS];
 
 const STEPS = 26;
-/** A test has half an hour of virtual time, and the last step needs some of it. */
+/**
+ * The most seconds that a plan's `wait` steps may add up to. A test has half an hour of virtual
+ * time, and the last step needs some of it.
+ */
 const WAITED_SECONDS_MAX = 800;
 
 const hasOuterApp = (host) => /in-express|middie/.test(host);
@@ -82,7 +87,7 @@ export function appOf({ framework, config }) {
     // Shrinking may have removed the outer app.
     if (layer.place === 'outer' && !hasOuterApp(app.host)) layer.place = 'before';
     if (app.host === 'hono-fetch') {
-      // There is no response of Node.
+      // `app.fetch` runs without a Node server, so there is no Node response to set headers on.
       layer.isOnNode = false;
       if (layer.when === 'head') layer.when = 'late';
     }
@@ -90,7 +95,7 @@ export function appOf({ framework, config }) {
   return { ...app, ...Object.fromEntries(layers.map((layer) => [layer.name, layer])), layers };
 }
 
-/** Draws a plan for `'express'`, `'hono'` or `'fastify'`. */
+/** Generates a random plan for `'express'`, `'hono'` or `'fastify'`. */
 export function drawPlan(framework, random) {
   const settings = drawSettings(framework, random);
   const layers = drawLayers(settings, random);
@@ -140,7 +145,8 @@ function drawLayers({ host, identity, shows, marks }, random) {
     random.happens(0.8)
       ? add(name, { place: random.pick(early), ...options }, 0)
       : add(name, options);
-  // 'early' is before the handler, 'late' after it, and 'head' while Node writes the head.
+  // When a header is set: 'early' is before the handler, 'late' after it, and 'head' in
+  // `writeHead`.
   const timing = () => ({
     when: random.pick(['early', 'late', 'late', 'late', 'head']),
     ...drawFeatures(random, { isOnNode: 0.25 }),
@@ -164,7 +170,10 @@ function drawLayers({ host, identity, shows, marks }, random) {
   return layers;
 }
 
-/** Middleware that sets `what`, and `only` on some responses. */
+/**
+ * Picks the options of the middleware that marks a page as personal: `what` it sets (`Vary`,
+ * `private` or `no-store`), and `only` on which responses.
+ */
 function drawMark(shows, random) {
   if (/language|host/.test(shows) || random.happens(0.4)) {
     return { what: 'vary', only: random.pick(['', '', '200']) };
@@ -218,7 +227,7 @@ function drawEpisode(random) {
   return random.pick(episodes.flatMap(([percent, draw]) => Array(percent).fill(draw)))();
 }
 
-/** Returns the variants of a step that have one visit less, or one plainer visit. */
+/** For shrinking: returns the variants of a step with one visit removed or simplified. */
 export function simplerSteps(step) {
   if (!Array.isArray(step)) return [];
   const plainer = ({ who, how, ...details }) => [

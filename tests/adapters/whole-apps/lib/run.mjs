@@ -11,7 +11,10 @@ import { faultsOfSighting, reusableFor, uniqueValuesOf } from './oracle.mjs';
 import { appOf, VISITORS } from './plan.mjs';
 import { newsOf, World } from './site.mjs';
 
-/** Longer than any lifetime with its stale windows, and than the caches remember a refusal. */
+/**
+ * Longer than any lifetime with its stale windows, and longer than the caches remember that a
+ * response was not storable.
+ */
 const FORGET_SECONDS = 400;
 
 // Virtual time moves only `Date.now`, but express-rate-limit makes a `Date` header with `new Date()`.
@@ -38,7 +41,9 @@ export function runPlan(plan, build, tidecache) {
   );
 }
 
-/** While `work` runs, uncaught errors go to `errors` instead of the test runner, and logs nowhere. */
+/**
+ * Runs `work` with the console muted. Uncaught errors go to `errors` instead of the test runner.
+ */
 async function catching(errors, work) {
   const events = ['uncaughtException', 'unhandledRejection'];
   const listeners = events.map((event) => process.listeners(event));
@@ -64,13 +69,13 @@ class Trial {
   #cached = { world: new World(), server: undefined };
   #control = { world: new World(), server: undefined };
   #browsers;
-  /** All answers of the control. */
+  /** All responses of the uncached control app so far. */
   #earlier = [];
   /** The control's responses by request, if equal requests get equal responses. */
   #known = new Map();
-  /** Who got a session id or a request id first. */
+  /** For each session id and request id, the visitor who got it first. */
   #owners = new Map();
-  /** All sightings so far. */
+  /** All visits of the cached app so far. */
   #history = [];
   #faults = [];
   #publicPages = 0;
@@ -170,7 +175,7 @@ class Trial {
     if (status !== 200) this.#report({ kind: 'form', text: `${who}'s form got ${status}` });
   }
 
-  /** A page that may be shared gets hits, also while its only visitor gets 304s. */
+  /** Checks that a shareable page gets hits, even if its only visitor gets 304s. */
   async #expectHits() {
     for (const [how, kind, visits] of [
       ['get', 'no hits', 3],
@@ -189,13 +194,15 @@ class Trial {
     this.#publicPages++;
   }
 
-  /** Sends concurrent requests, judges their responses, and resolves with the sightings. */
+  /**
+   * Sends concurrent requests, checks their responses, and resolves with a record of each visit.
+   */
   async #visitAll(visits) {
     const { world } = this.#cached;
     const [{ trouble }] = visits;
     const answers = [];
     for (const visit of visits) answers.push(await this.#askControl(visit, trouble));
-    // The handler of a request that has timed out still ends.
+    // After a timeout the handler still finishes, so its normal response is a valid answer too.
     if (trouble === 'slow') await this.#askControl(visits[0]);
     const failsWithoutCache = this.uncaught.splice(0).length > 0;
 
@@ -249,7 +256,7 @@ class Trial {
       method: visit.how === 'head' ? 'HEAD' : 'GET',
       path: '/page',
       headers: { ...browser.headers(visit), ...browser.conditions(visit) },
-      // While the handler runs.
+      // A visitor who leaves disconnects after 2 ms, while the handler is running.
       signal: visit.leaves ? AbortSignal.timeout(2) : undefined,
     });
   }
@@ -271,7 +278,8 @@ class Trial {
       if (owner !== who)
         this.#report({ kind: 'cookie', text: `${who} got ${owner}'s ${value}` }, seen);
     }
-    // Otherwise the session may lack the form's token, without a cache too.
+    // Keep the CSRF token only if the session was surely saved. Otherwise the form may be rejected
+    // even without a cache.
     const isSessionSaved = !leaves && !trouble && this.#app.body !== 'raw';
     const token = /token~([^~]*)~/.exec(view.body)?.[1];
     if (token && isSessionSaved && !isHit && view.body.includes(`SECRET(${who})`)) {
@@ -285,7 +293,10 @@ class Trial {
   }
 }
 
-/** A part of a page is stored by its own headers, which may differ from those of the whole. */
+/**
+ * Returns the answer that a 206 may have left in the cache. It is stored under the rules of its own
+ * headers, which may differ from those of the full response.
+ */
 function answerOfPart({ now, response }) {
   const lost = { 'cache-control': undefined, vary: undefined, 'set-cookie': undefined };
   return { ...now, headers: { ...now.headers, ...lost, ...response.headers } };

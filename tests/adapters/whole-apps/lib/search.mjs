@@ -1,4 +1,6 @@
-/** Declares the tests of one framework: its known faults, its limits, and drawn apps. */
+/**
+ * Declares the whole-app tests of one framework: known faults, documented limits and random apps.
+ */
 import '../../../lib/untracked.mjs';
 
 import assert from 'node:assert/strict';
@@ -20,7 +22,7 @@ export function testWholeApps(framework, build) {
   testDrawnApps(framework, build);
 }
 
-/** Resolves with the entries of a released package, or of today's. */
+/** Imports the entry points of a released package, or of the current build. */
 async function entriesOf(release) {
   const entries = {};
   for (const name of ['index', 'http', 'express', 'hono', 'fastify']) {
@@ -56,7 +58,7 @@ function testLimits(framework, build) {
   }
 }
 
-/** Declares the search. With `RELEASE=0.11.0`, it searches that release. */
+/** Declares the test of random apps. With `RELEASE=0.11.0`, it tests that release. */
 function testDrawnApps(framework, build) {
   test(`whole apps in ${framework} answer with a cache as they may without one`, async (t) => {
     const tidecache = await entriesOf(process.env.RELEASE);

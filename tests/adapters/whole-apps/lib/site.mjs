@@ -1,10 +1,10 @@
 /**
- * What an app does in every framework. Everything personal has the text `SECRET(name)`, and
- * everything random stands between two `~`.
+ * The app logic that all frameworks share. Personal content has the text `SECRET(name)`, and random
+ * content is between two `~`.
  *
  * An `exchange` is a request with its response. `header(name)` reads the request; `get(name)`,
- * `set(name, value)`, `addCookie(name, value)` and `status()` concern the response. `facts` has what
- * middleware has found out, such as the `user`.
+ * `set(name, value)`, `addCookie(name, value)` and `status()` concern the response. `facts` holds
+ * the results of middleware, such as the `user`.
  */
 import { createHash } from 'node:crypto';
 import fs from 'node:fs';
@@ -35,7 +35,7 @@ export const addressOf = (who) => `192.0.2.${VISITORS.indexOf(who) + 1}`;
 /** The data of one running app, and what has happened in it during the current step. */
 export class World {
   version = 1;
-  /** How often time has been skipped. A refresh token is exchanged once in each period. */
+  /** The number of `wait` steps so far. A refresh token is rotated once in each such period. */
   period = 0;
   /** The sessions as JSON, by their id. */
   sessions = new Map();
@@ -45,7 +45,7 @@ export class World {
   rendered = new Set();
   /** The visitors for whom a background request has reached the handler. */
   renderedInBackground = new Set();
-  /** The visitor of each exchange of a refresh token. */
+  /** One visitor name for each refresh token that was rotated in this step. */
   exchanges = [];
   backgroundRequests = 0;
   /** How many handlers and background requests are running. */
@@ -58,7 +58,7 @@ export class World {
     this.exchanges = [];
   }
 
-  /** Counts a background request until its `answer` is there. */
+  /** Counts a background request as running until `answer` settles. */
   async track(answer) {
     this.backgroundRequests++;
     this.busy++;
@@ -158,8 +158,9 @@ export function mark(app, { what, only = '', when }, exchange) {
 }
 
 /**
- * Returns the layers that set a header at some time. `timed(layer, begin)` makes the middleware: it
- * calls `begin(exchange)` before the handler, and its result at the time that the layer names.
+ * Returns the layers that set a header at a configurable time. `timed(layer, begin)` makes the
+ * middleware: it calls `begin(exchange)` before the handler, and calls the returned function at the
+ * time that `layer.when` names.
  */
 export function timedLayers(timed) {
   const marking = (layer, app) => timed(layer, () => (exchange) => mark(app, layer, exchange));
