@@ -103,7 +103,7 @@ for (const [name, as] of Object.entries(FORMS)) {
   });
 }
 
-test('shared memory is copied before it is read, since browsers decode no text of it', async () => {
+test('shared memory is copied, since browsers cannot decode text from it', async () => {
   const { plainBytes } = await loadSource('base/bytes-io.ts');
   const shared = FORMS['a shared view'](Uint8Array.of(1, 2));
   const bytes = plainBytes(shared);
@@ -142,7 +142,7 @@ test('bytes mode stores the bytes of a view without the rest of its buffer', asy
   }
 });
 
-test('clone copies what a view shows, and keeps its kind', async () => {
+test('clone copies only the bytes of a view, and keeps its class', async () => {
   const cache = new TTLCache({ clone: true });
   for (const value of [
     FORMS['a Buffer'](Buffer.from('moin')),
@@ -197,7 +197,7 @@ virtualTest(
   }),
 );
 
-test("an entry of an engine is read from a library's buffer", async () => {
+test("an engine's entry is decoded from a Buffer or a view of a larger buffer", async () => {
   const stored = Uint8Array.from({ length: 24 }, (_, at) => [0xff, 1, 22][at] ?? at);
   const { decode } = await loadSource('base/codec.ts');
   for (const name of ['a Buffer', 'a view', 'a shared view']) {

@@ -94,7 +94,7 @@ test('an entry that expired while timers were faked is a miss at the first read'
   assert.equal(cache.sync.get('b'), undefined);
 });
 
-test('a read after a busy wait is at most a few readings behind', async () => {
+test('after a busy wait, an expired entry is served for at most 32 more reads', async () => {
   await turn();
   const cache = new TTLCache({ cleanupInterval: false });
   cache.sync.set('a', 1, 5);
@@ -145,7 +145,7 @@ test('inserts into a cache that is not full do not keep the clock from being rea
   }
 });
 
-test('many caches that share the clock see it move as well', async () => {
+test('entries expire during a synchronous loop over many caches', async () => {
   await turn();
   const caches = Array.from({ length: 50 }, () => new TTLCache({ cleanupInterval: false }));
   caches.forEach((cache) => cache.sync.set('a', 1, 15));

@@ -74,7 +74,7 @@ test('getOrThrow says that the key is missing or has expired', async () => {
   await assert.rejects(new TTLCache().getOrThrow('tea'), { message });
 });
 
-test("a node's wrong token names the options for tokens, and no password", async (t) => {
+test('the error for a wrong token names token and tokenFor, and not password', async (t) => {
   const node = new CacheNode({ tokens: ['right'], maxTimeout: LONG_TIMEOUT_MS });
   t.after(() => node[Symbol.asyncDispose]());
   const { url } = await node.listen();

@@ -17,7 +17,7 @@ const [{ LRUCache }, { file }, { createCache }] = await Promise.all(
   ['lru', 'persist', 'http'].map((entry) => load(`tidecache/${entry}`)),
 );
 
-test('the timeout of a call that is still under way is found', async () => {
+test('control: the check finds the timer of a call that is still running', async () => {
   const waits = () =>
     void new TTLCache().getOrSet('k', () => new Promise(() => {}), { timeout: '1h' });
   assert.equal((await timersLeftBy(waits)).length, 1);
@@ -66,7 +66,7 @@ test('tidecache/lru purges outside of the request', async () => {
   assert.deepEqual(await timersLeftBy(() => cache.set('k', 1).get('k')), []);
 });
 
-test('the response cache waits for a pause and for a reader outside of the request', async (t) => {
+test('the timers of the response cache do not retain the request context', async (t) => {
   const cache = createCache();
   t.after(() => cache.close());
   const headers = { 'cache-control': 'max-age=60' };
@@ -79,7 +79,7 @@ test('the response cache waits for a pause and for a reader outside of the reque
 });
 
 test(
-  'nodes and their client keep time outside of the request',
+  'the timers of nodes and their client do not retain the request context',
   withCluster({ maxTimeout: LONG_TIMEOUT_MS }, async (cluster) => {
     const left = await timersLeftBy(async () => {
       const cache = cluster.client({ near: new TTLCache(), timeout: LONG_TIMEOUT_MS });

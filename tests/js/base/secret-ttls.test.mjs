@@ -84,7 +84,7 @@ test('cacheErrors: a string that the function returns is not shown', async () =>
   assert.doesNotMatch(shown, /hush/);
 });
 
-test('defaultTtl and duration show a wrong setting', () => {
+test('the errors of defaultTtl and duration do show the invalid string', () => {
   assert.throws(() => new TTLCache({ defaultTtl: '5 min' }), /defaultTtl is "5 min"/);
   assert.throws(() => duration('5 min'), /a duration is "5 min"/);
 });

@@ -238,7 +238,7 @@ test('an entry whose TTL exceeds the longest timer delay is swept on time', () =
     }
   }));
 
-test('an interval longer than timers can wait, and one of Infinity, are kept', () =>
+test('cleanupInterval may exceed the longest timer delay, or be Infinity', () =>
   withSinon(async (clock) => {
     const { told, onEvicted } = recorder();
     const cache = new TTLCache({ defaultTtl: 1, cleanupInterval: '60d', onEvicted });
@@ -323,7 +323,7 @@ test('a clock that fails during a sweep emits an error, and sweeping continues',
   }));
 
 virtualTest(
-  'an earlier timer that fake ones could not clear does not touch a closed cache',
+  'a real timer that fake timers could not clear leaves a closed cache alone',
   async () => {
     const crashes = [];
     const note = (error) => crashes.push(error);

@@ -37,7 +37,7 @@ async function withClient(gateways, work) {
   }
 }
 
-test('a client keeps a gateway that answers in no time, and leaves a silent one', async (t) => {
+test('a client keeps a fast gateway, and fails over from an unresponsive one', async (t) => {
   const [first, second] = [await startGateway(t), await startGateway(t)];
   await withClient([first, second], async (cache) => {
     await elapse(3000);

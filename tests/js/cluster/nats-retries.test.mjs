@@ -34,7 +34,7 @@ for (const [name, write] of Object.entries(WRITES)) {
 
 const { NatsLink } = await loadSource('cluster/engines/nats/link.ts', [], BUILD);
 
-virtualTest('close: a later request keeps the process alive no longer than a lease', async () => {
+virtualTest('a request after close times out in 2 s, so the process can exit', async () => {
   const request = async (_subject, _payload, options) => ({ json: () => options });
   const link = new NatsLink({ isClosed: () => false, request });
   link.end();

@@ -156,7 +156,7 @@ test(
 );
 
 test(
-  'touch moves the end later, never earlier, and changes no version',
+  'touch only extends the expiry, and keeps the version',
   withCluster({}, async (cluster) => {
     const cache = cluster.client({ defaultTtl: '10m' });
     await cache.set('k', 1, '5m');

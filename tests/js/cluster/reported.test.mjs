@@ -128,7 +128,7 @@ test('an answer may be any view of bytes, or a buffer', async (t) => {
   }
 });
 
-test('pushes of a transport that was left are not counted for another node', async (t) => {
+test('pushes from a replaced transport are not attributed to the new node', async (t) => {
   const [old, next] = [
     transportTo(t, new CacheNode({ id: 'old' })),
     transportTo(t, new CacheNode({ id: 'next', epoch: 2 })),

@@ -69,7 +69,7 @@ test('a first request with a body, a foreign request and an agent reach their fe
   assert.equal(asked.mock.callCount(), 1);
 });
 
-test('a function keeps its default options, and its requests after a mistake', async (t) => {
+test('a wrapped fetch gets its default options, and works after a TypeError', async (t) => {
   const origin = await echo(t);
   let mistakes = 1;
   const network = async (request, init = { headers: { 'x-who': 'Ada' } }) =>
@@ -118,7 +118,7 @@ for (const [name, make] of Object.entries({
   'a stream like that of form-data': () => [nodeFetch, new OldStream()],
   'a blob that the platform does not know': unknownBlob,
 }))
-  test(`${name} is uploaded as the call had it, and removes what is stored`, async (t) => {
+  test(`${name} is uploaded as it was at the call, and invalidates its URL`, async (t) => {
     const origin = await echo(t);
     const [network, body] = make();
     const cache = createCache();
@@ -170,7 +170,7 @@ test('bytes and streams are not converted to a string', async (t) => {
   assert.equal(toString.mock.callCount(), 0);
 });
 
-test('a write is not sent twice for a mistake of the function after it', async (t) => {
+test('a write is not resent if the wrapped fetch throws after sending it', async (t) => {
   const origin = await echo(t);
   const network = async (...all) => (await fetch(...all)).trim();
   const sent = createCache().fetch(network)(origin.url, { method: 'DELETE' });

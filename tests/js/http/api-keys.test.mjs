@@ -68,7 +68,7 @@ test('all API keys of a request count, also beside Authorization', async () => {
   assert.equal(api.requests, 2);
 });
 
-test('the names that count are those that the reference lists', async () => {
+test('the headers that count as API keys are those that the reference lists', async () => {
   const page = await readFile(new URL('../../../docs/reference/http.md', import.meta.url), 'utf8');
   const endings = /name ends in (.*?), with or without/s.exec(page)[1].match(/(?<=`)[a-z-]+(?=`)/g);
   assert.equal(endings.length, 23);
@@ -120,7 +120,7 @@ test('Vary keeps a response for each API key', async () => {
   );
 });
 
-test("a guest's response answers everybody, unless it replaces one for an API key", async () => {
+test('a response without an API key is shared, unless it replaces one with a key', async () => {
   assert.equal(await setUp().answers('guest', 'ada'), 'guest guest');
   assert.equal(await setUp().answers('ada', 'guest', 'ada'), 'ada guest ada');
   const { get } = setUp();
@@ -174,7 +174,7 @@ test('the cache warns once of another API key, and names the remedies but no key
   assert.doesNotMatch(warn.mock.calls[0].arguments[0], /ada|bob/);
 });
 
-test("a guest's 304 and a public one leave the response to all API keys", async () => {
+test('after an anonymous or public 304, all API keys still share the response', async () => {
   for (const [key, control] of [
     ['guest', 'max-age=60'],
     ['ada', 'public, max-age=60'],

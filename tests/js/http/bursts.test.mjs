@@ -63,7 +63,7 @@ test('requests share a response that arrives stale, but may be served stale', as
   assert.deepEqual([site.count('miss'), site.count('stale')], [1, 2]);
 });
 
-test('requests share one download for each variant by the last Vary', async () => {
+test('requests share one download per variant, using the last known Vary', async () => {
   const [site, page] = [start(), says('page', VARYING)];
   await site.visit(page);
   assert.equal(await burst(site, page, undefined, each('accept-language', ...'aabb')), 2);
@@ -78,7 +78,7 @@ test('with ignoreVary, requests for all variants share one download', async () =
   }
 });
 
-test('a request stops waiting at the head of another variant', async () => {
+test('a request stops waiting once the response headers show another variant', async () => {
   const [site, strategy] = [start(), new CacheFirst()];
   const slow = after(
     10,
@@ -110,7 +110,7 @@ test('a body of unknown length is waited for one or three seconds, by its type',
   }
 });
 
-test('a range that has waited for another part is downloaded once for equal ones', async () => {
+test('equal range requests share a download after waiting for another range', async () => {
   const [site, part] = [start(), partOf(() => bodyOf(10, 'ab'))];
   const readAt = (ms, bytes) => elapse(ms).then(() => site.read(part, undefined, range(bytes)));
   await Promise.all([readAt(1, '0-1'), readAt(2, '2-3'), readAt(15, '2-3')]);

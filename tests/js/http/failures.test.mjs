@@ -222,7 +222,7 @@ for (const [kind, count] of Object.entries({ worker: 60, files: 15 })) {
 
   deviceTest(
     kind,
-    'a body that cannot be deleted keeps no other, and fails no other purge',
+    'a body that cannot be deleted blocks no other deletion or purge',
     async (device) => {
       const site = await new Site(device, { maxEntries: 1 }).fill([]);
       const asked = new Set();

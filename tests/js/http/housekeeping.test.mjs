@@ -59,7 +59,7 @@ test('a response that is used often outlives later ones that were used once', as
   assert.equal(await worker.get('a', CacheOnly), 'a');
 });
 
-test('steady hits write the hints every ten seconds, and an idle worker writes none', async (device) => {
+test('steady hits save usage hints every 10 s, and an idle worker saves none', async (device) => {
   const { get } = await restart(device);
   await get('a');
   await pause();
@@ -71,7 +71,7 @@ test('steady hits write the hints every ten seconds, and an idle worker writes n
   assert.equal(writes, 3);
 });
 
-test('under old hints, a kill at any call revives nothing replaced or purged', async (device) => {
+test('after a kill, old usage hints restore no replaced or purged response', async (device) => {
   for (let fatal = 1, isKilled = true; isKilled; fatal++) {
     const done = new Set();
     const options = { name: `app${fatal}`, on: ({ type }) => done.add(type) };

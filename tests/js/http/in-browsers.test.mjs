@@ -73,7 +73,7 @@ test('a response that varies by cookies is served only if the network fails', as
   }
 });
 
-test('an opaque response answers only what the network could have answered with it', async () => {
+test('an opaque response is served only for the same mode, redirect and range', async () => {
   const answer = (count) =>
     Object.defineProperties(new Response(count), {
       type: { value: 'opaque' },

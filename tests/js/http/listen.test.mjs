@@ -21,7 +21,7 @@ function countingCache() {
   return createCache({ fetch: async () => new Response(String(++count)) });
 }
 
-test('listen leaves to the browser what no file, route or option names', async () => {
+test('listen ignores requests that match no precached file, route or option', async () => {
   const cache = countingCache();
   const page = `${SITE}/about.html`;
   await cache.precache([{ url: page, revision: '1' }]);
@@ -99,7 +99,7 @@ test('listen serves precached Nuxt data only to pages of the same build', async 
   }
 });
 
-test('under listen a route is asked once, and a routed write invalidates', async (t) => {
+test("listen calls a route's matcher once, and a routed write invalidates", async (t) => {
   const cache = countingCache();
   const match = t.mock.fn(() => true);
   const routes = [route(match, new CacheFirst()), route(`${SITE}/*`, new NetworkOnly(), 'PUT')];

@@ -38,7 +38,7 @@ for (const [what, notice] of Object.entries({
 
 test(
   'worker',
-  'a missing body ends its entry, and an unreadable one is an error',
+  'a missing body removes its entry, and an unreadable one is an error',
   async (device) => {
     const tab = await (await new Tab(device).store('a')).store('b');
     const bodies = await caches.open(STORE);
@@ -143,7 +143,7 @@ test(
 
 test(
   'worker',
-  'a slow search of the bodies does not undo what a 304 has changed',
+  'a slow scan of the stored bodies does not undo the headers of a 304',
   async (device) => {
     const before = await new Tab(device).store('a', 'a', { version: 'old' });
     await before.renew('a', { version: 'new' });
@@ -185,7 +185,7 @@ test(
   },
 );
 
-test('files', 'a start with a lower limit deletes the surplus', async (device) => {
+test('files', 'a start with a lower maxEntries deletes the extra bodies', async (device) => {
   await leave(device, 'abc');
   await new Tab(device, { maxEntries: 1 }).held('a');
   await elapse(1);

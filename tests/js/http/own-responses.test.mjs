@@ -77,7 +77,7 @@ for (const [kind, properties, plugins] of [
   });
 }
 
-test('a redirected part is stored, although Cache Storage takes no 206', async () => {
+test('a redirected 206 is stored, although Cache Storage rejects that status', async () => {
   const site = startWorker();
   const fields = { ...MINUTE, 'content-range': 'bytes 0-1/4' };
   await site.visit(sends(REDIRECTED, 'ab', fields, 206), undefined, range('0-1'));

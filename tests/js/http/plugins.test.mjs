@@ -58,7 +58,7 @@ for (const [name, isCached, strategy, method] of [
   });
 }
 
-test('a query removes no stored response, but another POST does', async () => {
+test('a POST keyed by its body invalidates nothing, but another POST does', async () => {
   const { cache, send } = setUp();
   await send(new CacheFirst(), undefined, 'GET');
   await send(new NetworkOnly(keyed(byBody)), 'query');

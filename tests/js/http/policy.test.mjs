@@ -137,7 +137,7 @@ function storedPolicy(fields, request = REQUEST) {
   return Ours.fromObject(JSON.parse(JSON.stringify(policy.toObject())));
 }
 
-test('cookies are served as they were given: apart, as an array of one, or as a string', () => {
+test('Set-Cookie keeps its form: an array of several or of one, or a string', () => {
   for (const cookies of [COOKIES, [COOKIES[0]], COOKIES[0]]) {
     const policy = storedPolicy({ 'set-cookie': cookies });
     assert.deepEqual(policy.responseHeaders()['set-cookie'], cookies);
@@ -166,7 +166,7 @@ test('arrays of a request stay arrays when it is revalidated', () => {
   });
 });
 
-test('every line of a field counts, and any name is a field', () => {
+test('all lines of a repeated header count, and a header may be named constructor', () => {
   const request = { url: '/', headers: { 'cache-control': ['no-transform', 'no-store'] } };
   assert.equal(storedPolicy({}, request).storable(), false);
   const policy = storedPolicy({ 'cache-control': ['public', 'max-age=9'], constructor: 'a' });

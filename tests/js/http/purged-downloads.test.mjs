@@ -39,7 +39,7 @@ const REMOVALS = {
 
 for (const Strategy of [HttpSemantics, CacheFirst]) {
   for (const [name, remove] of Object.entries(REMOVALS)) {
-    test(`${Strategy.name}: after ${name}, those who wait share a download`, async () => {
+    test(`${Strategy.name}: after ${name}, waiting requests share a download`, async () => {
       const site = setUp(Strategy);
       const first = site.visit();
       await elapse(10);
@@ -72,7 +72,7 @@ for (const Strategy of [HttpSemantics, CacheFirst]) {
     await first;
   });
 
-  test(`${Strategy.name}: who gets the turn after an abort and a purge keeps it`, async () => {
+  test(`${Strategy.name}: after a purge and an abort, one waiter downloads for all`, async () => {
     const site = setUp(Strategy);
     const first = site.visit({ signal: AbortSignal.timeout(50) }).catch(({ name }) => name);
     await elapse(10);
@@ -82,7 +82,7 @@ for (const Strategy of [HttpSemantics, CacheFirst]) {
   });
 }
 
-test('a purge that also removes the last Vary leaves no turn behind', async () => {
+test('after an abort and a purge of the only variant, waiters share one download', async () => {
   const site = setUp(HttpSemantics, { vary: 'accept-language' });
   const headers = { 'accept-language': 'de' };
   await site.visit({ headers });

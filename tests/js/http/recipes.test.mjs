@@ -31,7 +31,7 @@ function start(answer, options = () => ({})) {
 const counting = (count) => new Response(String(count));
 const post = (body) => ({ method: 'POST', body });
 
-test('a function answers a route, with the segments that are named', async () => {
+test('a route handler may be a function, which gets the named path segments', async () => {
   const say = ({ params }) => Response.json({ ...params });
   const { ask } = start(counting, () => ({
     routes: [

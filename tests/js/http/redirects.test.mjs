@@ -133,7 +133,7 @@ test('a 200 that is not stored removes a redirected response, whatever the mode'
   assert.equal(await ask(new CacheOnly(), 'follow'), '504 ');
 });
 
-test("NetworkFirst takes a redirect for a failure with 'error', not 'manual'", async (t) => {
+test("NetworkFirst treats a redirect as a failure with 'error', not with 'manual'", async (t) => {
   const { ask, site } = await startAccount(t);
   site.isSignedIn = true;
   await ask(new NetworkFirst(), 'follow');

@@ -145,7 +145,7 @@ workerTest('lfu keeps its use counts over visits that do not use a response', as
   assert.equal(await visit(lite, options, ['logo']), 1);
 });
 
-virtualTest('a limit that a server sets late is no restart: popular responses stay', async () => {
+virtualTest('popular responses stay if a strategy lowers maxEntries later', async () => {
   const cache = full.createCache({ storage: 'memory' });
   const ask = async (options, names) => {
     const get = cache.fetch(async () => new Response('x'), new full.CacheFirst(options));

@@ -72,7 +72,7 @@ test('a refresh downloads a file that was rolled back, although the origin says 
   assert.deepEqual([await site.get(), await site.get()], ['version 2', 'version 1']);
 });
 
-test('a 304 to our validators does not call the copy of the caller current', async () => {
+test("a 304 to the cache's validators does not confirm the caller's own ETag", async () => {
   const site = setUp(byDate);
   await site.get();
   Object.assign(site, { version: 1, now: site.now + 61_000 });
@@ -80,7 +80,7 @@ test('a 304 to our validators does not call the copy of the caller current', asy
   assert.equal(site.requests.at(-1).get('if-modified-since'), null);
 });
 
-test('if the request after such a 304 fails, the stored response stands in', async () => {
+test('stale-if-error applies if the request after a mismatched 304 fails', async () => {
   const fields = { 'cache-control': 'max-age=60, stale-if-error=600' };
   const answers = [
     [200, { ...fields, etag: '"1"' }, 'page'],
@@ -186,7 +186,7 @@ for (const Strategy of [HttpSemantics, CacheFirst]) {
   });
 }
 
-test('defaultTtl limits a guessed lifetime from the arrival, and no other lifetime', async () => {
+test('defaultTtl caps only a heuristic lifetime, counted from the arrival', async () => {
   const day = 86_400;
   for (const [options, ageMs, more, freshSeconds] of [
     [{ defaultTtl: '10s' }, YEAR_MS, {}, 10],

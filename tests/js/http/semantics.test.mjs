@@ -382,14 +382,14 @@ test('each response of a URL is selected by its own Vary', async () => {
   }
 });
 
-test('the response to a POST counts as no refusal', async () => {
+test('the response to a POST is not counted in stats().refused', async () => {
   const cache = createCache();
   await cache.fetch(async () => new Response('done'))('http://origin.test/', { method: 'POST' });
   await cache.settled();
   assert.equal(cache.stats().refused, 0);
 });
 
-test('on a server, a user keeps the cache mode, and a hit has their cookie', async () => {
+test('on a server, partition keeps the cache mode, and a hit keeps Set-Cookie', async () => {
   const modes = [];
   const headers = { 'cache-control': 'max-age=60', 'set-cookie': 'theme=dark' };
   const get = createCache({ partition: () => 'ada' }).fetch(async ({ cache }) => {

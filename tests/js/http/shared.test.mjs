@@ -123,7 +123,7 @@ test('`permissive` stores all that the standard allows', async (t) => {
   }
 });
 
-test('a cookie that a store has already is not given to the next user', async (t) => {
+test('a Set-Cookie that was stored with permissive is not served without it', async (t) => {
   const directory = await mkdtemp(path.join(tmpdir(), 'tidecache-shared-'));
   t.after(() => rm(directory, { recursive: true, force: true }));
   const says = { 'cache-control': 'max-age=60' };

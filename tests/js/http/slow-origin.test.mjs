@@ -70,7 +70,7 @@ for (const [name, control, options, init] of [
   });
 }
 
-test('a request whose time has run out before it could ask still renews the response', async () => {
+test('a request that times out before it is sent still renews the response', async () => {
   const partition = () => elapse(1_500).then(() => 'ada');
   const { get, stored } = await start(MINUTE, [answer('new')], TIMED, { partition });
   assert.deepEqual([await get(), await stored()], ['old', ['new', true]]);
@@ -118,7 +118,7 @@ for (const [name, control, head, options] of [
     assert.equal(body.isCancelled, true);
   });
 
-  test(`the body of ${name} may have broken, or have a clone that nobody reads`, async () => {
+  test(`the unused body of ${name} may fail, or have an unread clone`, async () => {
     const broken = new ReadableStream({ start: (source) => source.error(new Error('reset')) });
     for (const body of [broken, openBody().tee()[0]]) {
       const { cache, get } = await start(control, [answer(body, head)], options);
@@ -146,7 +146,7 @@ test('requests that wait for a revalidation continue as soon as it has ended', a
   }
 });
 
-test('without a timeout, the head of a new response does not wait for its body', async () => {
+test('without a timeout, a new response resolves before its body has arrived', async () => {
   const { ask } = await start(MINUTE, [answer(bodyOf(['new'], 1_000), { ms: 10 })]);
   assert.equal(await timeOf(() => ask(PAGE)), 10);
 });

@@ -56,7 +56,7 @@ for (const [what, remove] of Object.entries({
 })) {
   test(
     'files',
-    `${what} reports a failed deletion, and the next pause repeats it`,
+    `${what} reports a failed deletion, which is retried when the cache is idle`,
     async (device) => {
       const tab = await new Tab(device, { maxEntries: 1, evictionPolicy: 'lru' }).store('a');
       device.break(/rm/, 'fails');
@@ -79,7 +79,7 @@ test('worker', 'a purge waits until a body without a record is deleted', async (
   assert.equal(bodiesOn(device), 1);
 });
 
-test('worker', 'a timeout ends the writes that wait behind it, but not a purge', async (device) => {
+test('worker', 'a storage timeout drops queued writes, but not a purge', async (device) => {
   const tab = await new Tab(device).store('a');
   device.break(/readwrite/, 'hangs');
   for (const name of 'bc') await tab.get(name).then(() => elapse(1));
@@ -93,7 +93,7 @@ test('worker', 'a timeout ends the writes that wait behind it, but not a purge',
 
 test(
   'files',
-  'a POST applies before slow storage has it, and spares what comes later',
+  'a POST invalidates despite slow storage, and spares later responses',
   async (device) => {
     const files = ['listed', 'listed again'];
     const tab = await new Tab(device, { fetch: async () => page(files.shift()) }).store('a', 'old');
@@ -107,7 +107,7 @@ test(
   },
 );
 
-virtualTest('only a matching purge during a revalidation keeps its 304 out', async () => {
+virtualTest('a 304 is ignored only if a matching purge overlaps its request', async () => {
   const sale = (tab) => tab.cache.purge({ tag: 'sale' });
   const other = (tab) => tab.purge('other');
   const many = (tab) => Promise.all(Array.from({ length: 300 }, (_, at) => tab.purge(at)));

@@ -48,7 +48,7 @@ test('an event stream need not send anything within the timeout', async (t) => {
   assert.ok(await ends(get(URL_A), 0));
 });
 
-test('for another open body, readers and close wait a second, and its caller reads on', async (t) => {
+test('an endless body delays other calls and close by 1 s, and stays readable', async (t) => {
   const { cache, bodies, get, ends } = start(t, 'application/x-ndjson');
   const reader = (await get(URL_A)).body.getReader();
   assert.ok(await ends(get(URL_A), 1_200));
@@ -81,7 +81,7 @@ test('open bodies together take no more than maxBytes', async (t) => {
   assert.equal(refused.length, 8);
 });
 
-test('the open bodies of one cache name leave the others their bytes', async (t) => {
+test('unfinished bodies count only against the maxBytes of their cacheName', async (t) => {
   const { cache, bodies, get, refused } = start(t, 'text/plain');
   const reader = (await get(URL_A)).body.getReader();
   bodies[0].enqueue(new Uint8Array(20_000));
@@ -92,7 +92,7 @@ test('the open bodies of one cache name leave the others their bytes', async (t)
   assert.deepEqual([refused, cache.stats().entries], [[], 1]);
 });
 
-test('a stream that the store has left is read at the pace of its caller', async () => {
+test('a stream that is no longer being stored is read only as its caller reads', async () => {
   let chunks = 0;
   const pull = (controller) => {
     controller.enqueue(new Uint8Array(1 << 18));

@@ -79,7 +79,7 @@ test('if two tabs store a URL at the same time, both keep the newer response', a
   }
 });
 
-test('if two tabs revalidate at the same time, both keep the newer head', async (open) => {
+test('if two tabs revalidate at the same time, both keep the newer headers', async (open) => {
   const tabs = [await open(), await open()];
   await tabs[0].store('a');
   await tabs[1].receive();
@@ -107,7 +107,7 @@ for (const hasDatabase of [true, false]) {
   });
 }
 
-test('a purge applies to the downloads and 304s of a tab that has not heard of it', async (open, device) => {
+test("a purge covers another tab's downloads and 304s before its message", async (open, device) => {
   const [purging, other] = [await open(), await open()];
   const purge = () => purging.cache.purge({ tag: 'sale' });
   await other.store('a');
@@ -172,7 +172,7 @@ test('a 304 does not renew what another tab has purged', async (open) => {
   assert.equal(await other.field('a'), undefined);
 });
 
-test('what a tab has only in memory is no response for the others', async (open, device) => {
+test('a response that a tab has only in memory is not shared', async (open, device) => {
   const one = await open();
   device.break(/database/, 'fails');
   const failed = await open();

@@ -174,7 +174,7 @@ const DELAYS = {
 };
 
 for (const [state, prepare] of Object.entries(DELAYS)) {
-  test(`no-store outdates at once a response that ${state}`, async () => {
+  test(`no-store immediately invalidates a response that ${state}`, async () => {
     slowBrowser({ keys: 100, put: 100, delete: 100 });
     const site = await prepare(start({ storage: 'auto' }));
     await site.read(says('new', NO_STORE), new NetworkFirst());

@@ -87,7 +87,7 @@ test('fetch warns once on a server when ten waits for one response have run out'
   assert.doesNotMatch(mock.calls[0].arguments[0], /secret|origin\.test/);
 });
 
-test('fetch also warns when ten waits for a head have run out', async (t) => {
+test('fetch also warns when ten waits for response headers have timed out', async (t) => {
   // Each entry point warns only once, so this test uses another one.
   const lite = await load('tidecache/http/lite');
   t.mock.timers.enable({ apis: ['setTimeout'] });

@@ -160,7 +160,7 @@ test('a 304 in the background is a revalidation, and no refusal', async () => {
   );
 });
 
-test('bytesServed counts what of a body was served', async () => {
+test('bytesServed counts only the bytes served, also for a range or HEAD', async () => {
   const cache = createCache({ storage: 'memory' });
   const get = cache.fetch(async () => new Response('x'.repeat(1_000), max(600)));
   for (const init of [{}, { headers: { range: 'bytes=0-9' } }, { method: 'HEAD' }, {}]) {

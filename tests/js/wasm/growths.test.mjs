@@ -47,16 +47,16 @@ async function setEach(cache) {
   for (const key of KEYS) await cache.set(key, VALUE);
 }
 
-test('bytes mode grows its memory ahead', (t) =>
+test('bytes mode grows its memory in few, large steps', (t) =>
   checkGrowths(t, 1, async () => {
     const { TTLCache } = await loadFresh();
     const { bytes } = await loadFresh('bytes.js');
     await setEach(new TTLCache({ storage: bytes() }));
   }));
 
-test('CacheNode grows its memory ahead', (t) => checkGrowths(t, 1, () => withNode(setEach)));
+test('CacheNode grows its memory in big steps', (t) => checkGrowths(t, 1, () => withNode(setEach)));
 
-test('a client of nodes grows its memory ahead in a burst of writes', (t) =>
+test('a client of nodes grows its memory in few steps in a burst of writes', (t) =>
   checkGrowths(t, 2, () =>
     withNode((cache) => Promise.all(KEYS.map((key) => cache.set(key, VALUE)))),
   ));

@@ -41,7 +41,7 @@ describe('checkDriver rejects with the broken rule', () => {
     });
   }
 
-  virtualTest('the two drivers share no storage', async () => {
+  virtualTest('checkDriver rejects if its two drivers share no storage', async () => {
     const message = /the second driver does not find a row/;
     await assert.rejects(
       checkDriver(() => new MemoryDriver()),

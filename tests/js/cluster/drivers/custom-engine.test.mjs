@@ -209,7 +209,7 @@ for (const [name, change, left] of [
   });
 }
 
-virtualTest('a change waits for a write only until that has ended', async () => {
+virtualTest('a delete waits for a failed set only while that may still apply', async () => {
   const { driver, cache } = pair();
   delayNextSet(driver, 1200);
   await assert.rejects(cache.set('k', 1), /did not answer/);
@@ -303,7 +303,7 @@ async function outdatedAfterFaults(random, mistake) {
   return [...found].filter(([key, value]) => value !== undefined && value !== latest.get(key));
 }
 
-test('no late write leaves an outdated value, unless the driver breaks rule 5', async () => {
+test('no late write leaves an outdated value, unless set ignores its deadline', async () => {
   // Together the seeds take more virtual time than one test may.
   const outdated = (random, mistake) => inVirtualTime(() => outdatedAfterFaults(random, mistake));
   await forSeeds(longer(10, 300), async (random) => {

@@ -143,7 +143,7 @@ modelTest('a slow load keeps its lease in a burst', async ({ cache, other, keysF
   await Promise.all([loading, BURSTS.set(cache, keysFor(4)), other.getOrSet('slow', assert.fail)]);
 });
 
-modelTest('a call waits ten seconds for its turn', async ({ cache, keysFor, countMissing }) => {
+modelTest('a call is queued for at most ten seconds', async ({ cache, keysFor, countMissing }) => {
   const keys = keysFor(13);
   const writing = each(keys, (key) => outcomeOf(cache.set(key, 1)));
   assert.equal(Math.floor((await timeOf(() => writing)) / 100), 110);
@@ -228,7 +228,7 @@ modelTest("a call's timeout, signal and 'load' cover its wait", async ({ cache, 
 });
 
 virtualTest(
-  "getOrSet with 'load' or a timeout does not share another call's patience",
+  "getOrSet with 'load' or a timeout keeps its limit when it joins a queued load",
   async () => {
     const { cache } = setUp(4, () => 20);
     const burst = BURSTS.getOrSet(cache, keysOf(500));
@@ -255,24 +255,21 @@ virtualTest('continueAfterTimeout stores a burst whose callers have timed out', 
   }
 });
 
-virtualTest(
-  'the wait for a turn does not use up a timeout that limits the whole call',
-  async () => {
-    const { cache, other } = setUp(4, () => 80);
-    // An entry with a tag makes `timeout` limit the whole call, even one that passes no tags.
-    await other.set('tagged', 0, { tags: ['t'] });
-    await other.invalidateTags('t');
-    const burst = BURSTS.getOrSet(cache, keysOf(200));
-    await elapse(1500);
-    const loader = () => elapse(1500).then(() => 1);
-    const calls = [
-      cache.getOrSet('new', loader, { timeout: '6s', staleIfError: '1m' }),
-      cache.getOrSet('tagged', loader, { timeout: '6s' }),
-    ];
-    assert.deepEqual(await Promise.all(calls), [1, 1]);
-    await burst;
-  },
-);
+virtualTest('time in the queue does not use up a timeout that limits the whole call', async () => {
+  const { cache, other } = setUp(4, () => 80);
+  // An entry with a tag makes `timeout` limit the whole call, even one that passes no tags.
+  await other.set('tagged', 0, { tags: ['t'] });
+  await other.invalidateTags('t');
+  const burst = BURSTS.getOrSet(cache, keysOf(200));
+  await elapse(1500);
+  const loader = () => elapse(1500).then(() => 1);
+  const calls = [
+    cache.getOrSet('new', loader, { timeout: '6s', staleIfError: '1m' }),
+    cache.getOrSet('tagged', loader, { timeout: '6s' }),
+  ];
+  assert.deepEqual(await Promise.all(calls), [1, 1]);
+  await burst;
+});
 
 const BEHIND_MARKER = {
   get: (cache, options) => cache.get('a', undefined, options),
@@ -303,7 +300,7 @@ for (const options of [LOAD, { timeout: '1s' }]) {
   });
 }
 
-virtualTest("getOrSet with 'load' leaves a load whose tag marker waits for its turn", async () => {
+virtualTest("getOrSet with 'load' stops waiting for a load with a queued tag marker", async () => {
   const { cache } = setUp(4, () => 80);
   const first = cache.getOrSet('a', () => 1, { tags: ['t'] });
   const second = timeOf(() => cache.getOrSet('a', () => 1, { tags: ['t'], ...LOAD }));
@@ -312,7 +309,7 @@ virtualTest("getOrSet with 'load' leaves a load whose tag marker waits for its t
   assertBelow(await second, 1500);
 });
 
-virtualTest('a call with a timeout follows a slow tag marker if there is no burst', async () => {
+virtualTest('without a burst, a call with a timeout waits for a slow tag marker', async () => {
   const { cache } = setUp(4, () => 400);
   const calls = [cache.set('a', 1, { tags: ['t'] }), cache.get('a', undefined, { timeout: '1s' })];
   assert.deepEqual(await Promise.all(calls), [true, 1]);
@@ -349,7 +346,7 @@ virtualTest('getOrSetMany stores more keys than the driver can keep leases for',
   assert.equal(await countMissing(keysOf(150)), 0);
 });
 
-virtualTest('a driver without a pool takes a burst whole, once it has shown that', async () => {
+virtualTest('a driver without a pool gets a whole burst once it has proved fast', async () => {
   const roundTripsOf = async (ms, options) => {
     const { cache, countMissing } = setUp(Infinity, () => ms, options);
     const counts = [];
@@ -363,7 +360,7 @@ virtualTest('a driver without a pool takes a burst whole, once it has shown that
   assert.deepEqual(await roundTripsOf(400, LOAD), [3, 3]);
 });
 
-virtualTest('timeouts shrink a large window, so that the next burst is stored', async () => {
+virtualTest('timeouts lower the concurrency limit, so the next burst is stored', async () => {
   const { driver, cache } = setUp(Infinity, () => 20);
   const countFailed = async (keys) => {
     const outcomes = await each(keys, (key) => outcomeOf(cache.set(key, 1)));

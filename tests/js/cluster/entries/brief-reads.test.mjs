@@ -43,7 +43,7 @@ function test(name, work, options) {
   });
 }
 
-test('getEntry has the deadline, also beside a get of its key', async (cache) => {
+test('getEntry returns expiresAt even alongside a get of the same key', async (cache) => {
   await cache.set('k', 1, '1h');
   const [value, entry] = await Promise.all([cache.get('k'), cache.getEntry('k')]);
   assert.deepEqual([value, entry.expiresAt - Date.now()], [1, HOUR]);

@@ -37,7 +37,7 @@ async function startGateway(t) {
   return { url: `ws://127.0.0.1:${server.address().port}`, writes };
 }
 
-test('set writes an old marker again, unless that has changed meanwhile', async (t) => {
+test('set rewrites an old tag marker, unless it has changed meanwhile', async (t) => {
   const { url, writes } = await startGateway(t);
   const cache = new DistributedCache({ engine: redisEngine({ url, WebSocket }) });
   try {
@@ -94,7 +94,7 @@ test(
 );
 
 test(
-  'a new marker reaches a node that restarts before its entry is written',
+  'a new tag marker reaches a node that restarts before the entry is written',
   withCluster({}, async (cluster) => {
     await cluster.warm();
     let restart;

@@ -18,7 +18,7 @@ const HOUR = 3_600_000;
 const learnOfAddedTags = (cache) =>
   cache.getOrSet('first', ({ setOptions }) => setOptions({ tags: ['first'] }) ?? 1);
 
-test("a driver's wrong answer to the write of a marker rejects the call", async ({ a, driver }) => {
+test('an invalid answer to a tag marker write rejects the call', async ({ a, driver }) => {
   const set = driver.set.bind(driver);
   driver.set = async (key, ...rest) => (key.endsWith(MARKER) ? 1 : set(key, ...rest));
   const error = { code: 'ERR_CACHE_DRIVER' };
@@ -28,7 +28,7 @@ test("a driver's wrong answer to the write of a marker rejects the call", async 
   }
 });
 
-test('an entry whose marker could not be written is a miss', async ({ a, b, onWrite }) => {
+test('an entry whose tag marker could not be written is a miss', async ({ a, b, onWrite }) => {
   onWrite(MARKER, FATES.fails);
   await a.set('k', 'old', TAGGED);
   await b.invalidateTags('t');
@@ -39,7 +39,7 @@ for (const [name, ending, partOf, how, remove] of [
   ['tag', MARKER, (it) => it, TAGGED, (it) => it.invalidateTags('t')],
   ['namespace', 'tidecache:n["n"]', (it) => it.namespace('n'), {}, (it) => it.clear()],
 ]) {
-  test(`a load without the marker of its ${name} serves no later call`, async (given) => {
+  test(`no later call joins a load whose ${name} marker was not written`, async (given) => {
     const [a, b] = [given.a, given.b].map(partOf);
     await learnOfAddedTags(given.a);
     given.onWrite(ending, FATES.fails);
@@ -53,7 +53,7 @@ for (const [name, ending, partOf, how, remove] of [
   });
 }
 
-test('a refresh keeps the stale value if its new marker is refused', async ({ a, b, onWrite }) => {
+test('a failed tag marker write in a refresh keeps the stale value', async ({ a, b, onWrite }) => {
   await learnOfAddedTags(a);
   await a.set('k', 'old', { staleIfError: '1h' });
   await a.expire('k');
@@ -62,7 +62,7 @@ test('a refresh keeps the stale value if its new marker is refused', async ({ a,
   assert.equal((await b.getEntry('k', { allowStale: true })).value, 'old');
 });
 
-test("a route's first value is stored with its own and its added tags", async ({ a, b }) => {
+test("routeCache's first load is stored with its given and added tags", async ({ a, b }) => {
   await a.getOrSet('k', ofRoute(addingTag(() => 1)), { tags: ['own'] });
   assert.deepEqual((await b.getEntry('k')).tags, ['own', 't']);
 });
@@ -74,7 +74,7 @@ test('a value counts as unstored if its tag was invalidated and used again', asy
   assert.deepEqual([a.getStats().unstored, await b.get('k')], [1, undefined]);
 });
 
-test('a value that is not stored neither restores nor extends a marker', async ({ a, b, rows }) => {
+test('an unstored value neither restores nor extends a tag marker', async ({ a, b, rows }) => {
   const how = { ...TAGGED, ttl: '5h' };
   await a.getOrSet('invalidated', () => b.invalidateTags('t'), how);
   assert.equal(await b.invalidateTags('t'), 0);
@@ -90,7 +90,7 @@ test('a loaded value lives for its TTL if its client closes at once', async ({ a
   assert.equal(await b.get('k'), 1);
 });
 
-test('an entry lives for its TTL if another client extends its marker by less', async (given) => {
+test('an entry keeps its TTL if another client extends its tag marker by less', async (given) => {
   const { a, b, onWrite } = given;
   await a.set('short', 1, { ...TAGGED, ttl: '1s' });
   onWrite(
@@ -102,7 +102,7 @@ test('an entry lives for its TTL if another client extends its marker by less', 
   assert.equal(await b.get('long'), 3);
 });
 
-test('a set waits for the marker that another client is creating', async (given) => {
+test('a set waits for the tag marker that another client is creating', async (given) => {
   const { a, b, onWrite } = given;
   onWrite(
     MARKER,
@@ -112,13 +112,13 @@ test('a set waits for the marker that another client is creating', async (given)
   assert.deepEqual([await b.get('a'), await a.get('b')], [1, 2]);
 });
 
-test('a failed write of a marker holds up no other client', async ({ a, b, onWrite }) => {
+test('a failed tag marker write delays no other client', async ({ a, b, onWrite }) => {
   onWrite(MARKER, only(2, FATES.fails));
   await a.set('a', 1, TAGGED);
   assert.ok((await timeOf(() => b.set('b', 2, TAGGED))) < 500);
 });
 
-test('a marker is written without a pause, and only for its first entry', async ({ a, driver }) => {
+test('a tag marker is written immediately, and only once', async ({ a, driver }) => {
   assert.equal(await timeOf(() => a.set('first', 1, TAGGED)), 0);
   driver.calls = [];
   await a.set('set', 1, TAGGED);
@@ -128,7 +128,7 @@ test('a marker is written without a pause, and only for its first entry', async 
 });
 
 test(
-  "a load whose markers cannot be read fails, or with 'load' reports that",
+  "unreadable tag markers fail a load, or with 'load' are only reported",
   async ({ a, driver, errors }) => {
     const call = (key, loader, whenUnavailable) => {
       const fate = only(1, FATES.fails);
@@ -141,7 +141,7 @@ test(
   () => ({ maxLoadTime: '2m' }),
 );
 
-test("an unwanted value serves no call after its added tag's invalidation", async (given) => {
+test('a load that shouldCache rejects is not shared after invalidateTags', async (given) => {
   const { a, b } = given;
   const earlier = a.getOrSet('k', addingTag(slow(100, 'old')), { shouldCache: () => false });
   await elapse(50);
@@ -149,7 +149,7 @@ test("an unwanted value serves no call after its added tag's invalidation", asyn
   assert.deepEqual([await a.getOrSet('k', () => 'new'), await earlier], ['new', 'old']);
 });
 
-test("a slow write serves no call after its added tag's invalidation", async (given) => {
+test('a load that is still being written is not shared after invalidateTags', async (given) => {
   const { a, b, onWrite } = given;
   await learnOfAddedTags(a);
   await a.set('k', 'stale', { staleIfError: '1h' });
@@ -185,7 +185,7 @@ test('a load is stored although its client invalidates another tag', async ({ a,
 });
 
 test(
-  'a call that gives up on a slow write gets no value whose tag is unchecked',
+  "a call that stops waiting for a tag marker does not get an earlier load's value",
   async ({ a, b, onWrite }) => {
     onWrite(MARKER, FATES.fails);
     const earlier = a.getOrSet('k', slow(200, 'old'), TAGGED);

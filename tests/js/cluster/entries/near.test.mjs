@@ -170,7 +170,7 @@ for (const [what, nearOf] of Object.entries({
 }
 
 test(
-  'copies in use stay while the tables forget those that the near cache has evicted',
+  'a hot near copy stays valid while the metadata of evicted copies is dropped',
   withCluster({ ids: ['a'] }, async (cluster) => {
     const near = new TTLCache({ maxSize: 3 });
     const [cache, other] = [cluster.client({ near }), cluster.client()];
@@ -188,7 +188,7 @@ test(
   }),
 );
 
-test('the tables beside a near cache grow with its size, not with the reads', async () => {
+test('the metadata of a near cache grows with its size, not with the reads', async () => {
   const near = NearCopies.over(new TTLCache({ maxSize: 100 }), 'stem:');
   for (let at = 0; at < 3_000; at++) {
     const tokens = new Map(['tall', `t${at}`].map((name) => [name, 1n]));
@@ -201,7 +201,7 @@ test('the tables beside a near cache grow with its size, not with the reads', as
   assert.ok(near.envelopes.has('2960') && near.markers.has('stem:t2960'));
 });
 
-test('a client that is closed keeps nothing in a near cache that another has taken', async () => {
+test('a closed client does not change a near cache that another client now uses', async () => {
   const store = new TTLCache({ maxSize: 10 });
   const first = NearCopies.over(store, '');
   first.close();

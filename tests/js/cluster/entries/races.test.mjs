@@ -79,7 +79,7 @@ test('a write after a clear stays, also while a touch is under way', async ({ a 
   assert.deepEqual([await a.get('session'), await a.get('k')], [undefined, 'after']);
 });
 
-test('a marker outlives each of many entries that are written at once', async ({ a }) => {
+test('a tag marker outlives all entries that are written concurrently', async ({ a }) => {
   const ttls = [1, '40s', '2m', '20m'];
   await Promise.all(ttls.map((ttl) => a.set(`${ttl}`, 1, { tags: ['t'], ttl })));
   await elapse(6 * 60_000);
@@ -105,7 +105,7 @@ test("setMany keeps the last pair of a key after another client's writes", async
   }
 });
 
-test('touch extends a set of the same turn that follows a miss', async ({ a }) => {
+test('touch extends the TTL when get, set and touch are called concurrently', async ({ a }) => {
   await a.connect();
   const results = await Promise.all([a.get('k'), a.set('k', 1, '1s'), a.touch('k', '1m')]);
   assert.deepEqual(results, [undefined, true, true]);

@@ -22,7 +22,7 @@ test('an invalidated entry stays a miss when its tag is used again', async ({ a,
   assert.deepEqual([...(await b.getMany(['x', 'y'], 'miss')).values()], ['miss', 3]);
 });
 
-test('a marker lives as long as the longest of its entries', async ({ a }) => {
+test('a tag marker lives as long as its longest-lived entry', async ({ a }) => {
   await Promise.all([
     a.set('short', 1, { ...TAGGED, ttl: 10 }),
     a.set('long', 2, { ...TAGGED, ttl: '1h' }),
@@ -255,7 +255,7 @@ test('a second close waits for the first', async ({ open }) => {
   assert.ok(isDisposed);
 });
 
-test('a marker lives for an hour until an entry needs it for longer', async ({ cluster, a }) => {
+test('a tag marker lives an hour, unless an entry needs more', async ({ cluster, a }) => {
   const how = (tag) => ({ tags: [tag], ttl: '5h' });
   await a.getOrSet('missing', () => undefined, how('missing'));
   await a.getOrSet('overtaken', () => a.delete('overtaken'), how('overtaken'));

@@ -36,7 +36,7 @@ for (const [name, open] of Object.entries(CACHES)) {
     assert.deepEqual(await all(), [4, 5, 3]);
   });
 
-  test(`tags are taken during the call, so an invalidation wins: ${name}`, async (clients) => {
+  test(`tags are copied at the call, so an invalidation wins: ${name}`, async (clients) => {
     const [cache, next, begun, slow] = [open(clients), counting(), deferred(), deferred()];
     const find = () => (begun.resolve(), slow.promise.then(next));
     const list = ['user:7'];
@@ -105,7 +105,7 @@ for (const [name, open] of Object.entries(CACHES)) {
     assert.equal(await shop.find(7, undefined), 3);
   });
 
-  test(`invalidate takes undefined at the end for a missing argument: ${name}`, async (clients) => {
+  test(`invalidate treats a trailing undefined as omitted: ${name}`, async (clients) => {
     const cache = open(clients);
     const same = [[7], [7, undefined], [7, undefined, undefined]];
     const others = [[], [7, null], [7, undefined, 'de'], [undefined, 7]];

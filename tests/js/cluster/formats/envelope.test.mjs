@@ -20,7 +20,7 @@ const read = (value) =>
   envelope.unwrap('k', { value, flags: 64, expiresAtMs: END, createdAtMs: 0 }, { now: () => END });
 const unreadable = { name: 'CacheSerializationError', code: 'ERR_CACHE_SERIALIZATION', key: 'k' };
 
-test('each example is written and read as the file says', () => {
+test('each golden envelope is written and read with the expected bytes', () => {
   for (const example of valid) {
     const [ttl, whileRevalidate, ifError, tail] = ['ttl', 'whileRevalidate', 'ifError', 'tail'].map(
       (name) => Number(example[name]),
@@ -64,7 +64,7 @@ test('random damage is read within the limits, or refused', () =>
     }
   }));
 
-test('the lease of a refresh has the hash that the file says', () => {
+test('the lease key of a refresh has the golden hash', () => {
   for (const [key, hash] of digests) {
     assert.equal(settings.refreshKey('', 'l', settings.encodedKey(key)).key, `l${hash}`);
   }

@@ -127,7 +127,7 @@ test("Next's pages with long paths are shared, revalidated, not found and remove
   assert.equal(await yours.get(path), null);
 });
 
-test("a key that fits can be changed, though it would not fit below a function's prefix", async () => {
+test('set and delete accept a key that would be too long with a keyPrefix', async () => {
   const [cache, key] = [cluster.client({ timeout: LONG_TIMEOUT_MS }), 'k'.repeat(1024)];
   withCache(cache, counter(), { key: String, keyPrefix: 'results:' });
   assert.equal(await cache.set(key, 1), true);

@@ -67,7 +67,7 @@ test('values without such a type keep their bytes, and so does a whole Buffer', 
   [Buffer.from('abc'), new ArrayBuffer(2), 'text', '\ud800', [1n << 40_000n]].forEach(keepsBytes);
 });
 
-test('bytes alone come back as a Buffer if types names Buffer', async () => {
+test('top-level bytes are read as a Buffer if types includes Buffer', async () => {
   await typed.set('bytes', Buffer.from('abc'));
   assert.equal((await typed.get('bytes')).toString('base64'), 'YWJj');
   assert.deepEqual(await plain.get('bytes'), Uint8Array.of(97, 98, 99));
@@ -103,7 +103,7 @@ test('the first type that fits is used, also for a subclass of a built-in class'
   }
 });
 
-test('is gets only objects', () => {
+test('the function `is` of a type is called only with objects', () => {
   const types = { Id: { ...TYPES.Decimal, is: (value) => 'text' in value } };
   const value = [null, undefined, 1, 'text', new Decimal(0)];
   assert.deepEqual(roundTrip(value, types), value);

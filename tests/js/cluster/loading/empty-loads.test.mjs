@@ -13,7 +13,7 @@ const { DistributedCache } = await loadFresh('cluster-lite.js');
 /** Longer than the 2 s for which other clients can read that a load has stored nothing. */
 const LOAD_MS = 4_000;
 
-virtualTest('getOrSet: an empty load that follows an empty load leaves no new note', async () => {
+virtualTest('followsEmptyLoad is not set after a load that itself had it set', async () => {
   const storage = new MapStorage();
   const caches = [1, 2, 3].map(() => new DistributedCache({ engine: storage.engine() }));
   const seen = [];

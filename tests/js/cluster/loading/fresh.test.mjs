@@ -91,7 +91,7 @@ everywhere('fresh works in getOrSetMany, cached functions and namespaces', async
   assert.equal(await there.get('i'), 3);
 });
 
-everywhere('fresh stores a late value, and one with an added tag', async ({ a, b }) => {
+everywhere('fresh stores a value after its timeout, or with an added tag', async ({ a, b }) => {
   await a.set('k', 'old');
   await reload(a, ({ setOptions }) => setOptions({ tags: ['t'] }) ?? 'tagged');
   const how = { timeout: 10, continueAfterTimeout: true };
@@ -101,7 +101,7 @@ everywhere('fresh stores a late value, and one with an added tag', async ({ a, b
   assert.equal(await b.get('k'), 'late');
 });
 
-shared('fresh shares a loader that has not started', async ({ a }) => {
+shared('calls with fresh share a loader that has not started yet', async ({ a }) => {
   const loader = slow(600, 'new');
   const start = (_, at) => elapse(at * 10).then(() => reload(a, loader));
   await Promise.all(Array.from({ length: 30 }, start));
@@ -179,7 +179,7 @@ onEngine('fresh shares a loader between calls that stop waiting together', async
   assert.deepEqual([await waiting, loader.runs], [['new', 'new'], 1]);
 });
 
-onEngine('fresh removes an entry that is newer only than an earlier call', async (given) => {
+onEngine('fresh in an outage removes an entry written between two calls', async (given) => {
   let isDown = false;
   const cache = given.open({ whenUnavailable: 'load' }, () => isDown && FATES.fails());
   const loader = () => {
@@ -200,7 +200,7 @@ onEngine('fresh shares a loader in an outage', async ({ open }) => {
   assert.equal(loader.runs, 1);
 });
 
-shared('fresh uses no near copy, and ends those of all clients', async ({ open }) => {
+shared('fresh uses no near copy, and invalidates those of all clients', async ({ open }) => {
   const caches = [1, 2].map(() => open({ near: new TTLCache(), consistency: 'one' }));
   const read = () => Promise.all(caches.map((cache) => cache.get('k')));
   await caches[0].set('k', { is: 'old' });

@@ -179,7 +179,7 @@ const NEW_COPIES = {
     new (await loadFresh('cluster.js')).DistributedCache({ engine: new MapStorage().engine() }),
 };
 
-virtualTest('a shared load is late if it is replaced, and not if it is deleted', async (t) => {
+virtualTest('a shared load warns of late values if replaced, not if deleted', async (t) => {
   const cache = await NEW_COPIES.DistributedCache();
   const { mock } = t.mock.method(console, 'warn', () => {});
   const call = (ms, loader) =>

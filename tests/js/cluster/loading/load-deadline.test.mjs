@@ -20,7 +20,7 @@ const CALLS = {
 };
 
 for (const [name, call] of Object.entries(CALLS)) {
-  test(`${name} ends at its timeout, from whichever request on the engine hangs`, async (given) => {
+  test(`${name} ends at its timeout, whichever engine request hangs`, async (given) => {
     for (const how of [CONTINUED, FORCED]) {
       for (const whenUnavailable of ['fail', 'load']) {
         for (let answered = 0; answered < 12; answered++) {

@@ -33,7 +33,7 @@ test('getOrSet aborts the loader when its last caller leaves while joining', asy
   assert.deepEqual([await Promise.all(calls), signal.reason], [['first', 'second'], 'second']);
 });
 
-test('timeout during the write returns the value only to calls it may answer', async ({ open }) => {
+test('after a timeout in the write, a joined call reloads if tags were added', async ({ open }) => {
   for (const [tags, later] of [
     [[], 1],
     [['added'], 2],
@@ -52,7 +52,7 @@ test('timeout during the write returns the value only to calls it may answer', a
   }
 });
 
-test('timeout: calls join the load after an overdue one for longer', async ({ other }) => {
+test('timeout: after an overdue load, calls share the next one for longer', async ({ other }) => {
   const loader = slow(150, 'loaded');
   const how = { ttl: '1m', staleIfError: '1m', timeout: 100 };
   const calls = [];

@@ -127,7 +127,7 @@ test('a refresh in the background ends at its timeout', async ({ a, b }) => {
   assert.equal((await b.getEntry('k', { allowStale: true })).value, 'old');
 });
 
-test('a refresh that times out in its write frees the key when that ends', async (given) => {
+test('a refresh that times out while writing frees its key afterwards', async (given) => {
   const { a, b, onWrite } = given;
   await setStale(a, { staleWhileRevalidate: '1m' });
   onWrite(
@@ -196,7 +196,7 @@ test('a value that is too large leaves a newer entry, also without a lease', asy
   assert.equal(await b.get('k'), 'newer');
 });
 
-test('a loaded value may fill a row, and its tags count', async ({ a, rows, errors }) => {
+test('the size limit of a loaded value includes its tags', async ({ a, rows, errors }) => {
   const largest = () => new Uint8Array(2 ** 20 - 20);
   await a.getOrSet('plain', largest);
   await a.getOrSet('tagged', largest, { tags: ['t'] });
@@ -266,7 +266,7 @@ test(
   withNear,
 );
 
-test('a load leaves a note only if it stores nothing, and 20 ms have added up', async (given) => {
+test('waiters are notified after 20 ms of loads that store nothing', async (given) => {
   const { a, b, rows, onWrite } = given;
   const [EMPTY, LOST] = [[1], [2]];
   const failingWrite = () => elapse(20).then(() => onWrite('k', only(1, FATES.fails)) ?? 1);
@@ -293,7 +293,7 @@ test('a load leaves a note only if it stores nothing, and 20 ms have added up', 
   }
 });
 
-test('only a route that has waited for an empty load is told so', async ({ open }) => {
+test('only routeCache loaders that have waited get followsEmptyLoad', async ({ open }) => {
   const seen = [];
   const call = (mark) =>
     open().getOrSet(

@@ -115,11 +115,7 @@ test('a load without the lease stores nothing, and answers no later call', async
   );
 });
 
-test('waiters within staleIfError call no loader, also after a second note', async ({
-  a,
-  b,
-  open,
-}) => {
+test('staleIfError serves waiters after an aborted and a failed load', async ({ a, b, open }) => {
   await a.set('k', 'old', { ttl: 50, staleIfError: '1h' });
   await elapse(100);
   const controller = new AbortController();
@@ -134,7 +130,7 @@ test('waiters within staleIfError call no loader, also after a second note', asy
   assert.deepEqual([await Promise.all(waiting), loader.runs], [Array(8).fill('old'), 1]);
 });
 
-test('a slow, unstored load leaves a one-byte note for two seconds', async ({ cluster, a }) => {
+test('a slow, unstored load leaves a one-byte status entry for 2 s', async ({ cluster, a }) => {
   const note = async () => (await reservedEntry(cluster, 'eaf63e64c8601fd8a'))?.value;
   const notes = [];
   for (const loader of [slow(19), slow(20), slow(20, DOWN), slow(20, 'stored')]) {

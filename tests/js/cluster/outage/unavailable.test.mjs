@@ -52,7 +52,7 @@ async function assertReject(cache, how) {
   await Promise.all(CALLS.map(([call]) => assert.rejects(call(cache, how), QUORUM, `${call}`)));
 }
 
-test('each call resolves as the first of an outage, and opens the breaker', async ({ open }) => {
+test("with 'load', each method resolves in an outage, and opens the breaker", async ({ open }) => {
   for (const [call, result] of CALLS) {
     const network = await open();
     await network.cache.set('k', 'old');
@@ -74,7 +74,7 @@ test('with an open breaker no call waits, however long the outage is', async ({ 
   }
 });
 
-test('with an open breaker no call waits behind a write or a load that does', async ({ open }) => {
+test('with an open breaker no call waits behind a blocked write or load', async ({ open }) => {
   const network = await open();
   const { cache } = network;
   const loading = cache.getOrSet('slow', slow(1500, 'v'));
@@ -95,7 +95,7 @@ test('the breaker closes without a call', async ({ open }) => {
   assert.equal(await network.cache.set('k', 1), true);
 });
 
-test('the nearest whenUnavailable wins', async ({ open }) => {
+test('whenUnavailable: a call overrides its namespace, and that its cache', async ({ open }) => {
   const [loading, failing] = [await open(), await open({ whenUnavailable: undefined })];
   await Promise.all([loading, failing].map(cutOff));
   await assertReject(failing.cache);
@@ -110,7 +110,7 @@ test('the nearest whenUnavailable wins', async ({ open }) => {
   await assert.rejects(wrap(failing.cache, LOAD).invalidate(), QUORUM);
 });
 
-test('the nearest consistency wins', async ({ open }) => {
+test('consistency: the most specific setting wins', async ({ open }) => {
   const { cache } = await open({ near: new TTLCache(), consistency: 'one' });
   const exact = cache.namespace('n', { consistency: 'quorum' });
   const usesCopies = async (read) => {

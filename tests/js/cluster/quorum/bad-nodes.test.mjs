@@ -86,7 +86,7 @@ for (const [name, write] of Object.entries(WRITES)) {
   });
 }
 
-test('invalidateTags holds against a renewal that was waiting', async (t) => {
+test('a pending renewal of a tag marker does not undo invalidateTags', async (t) => {
   const { machines, cache } = start(t, 'renewal');
   await cache.connect();
   await cache.set('old', 1, { tags: ['rows'] });
@@ -163,7 +163,7 @@ for (const [at, [name, meanwhile]] of Object.entries(PAUSES).entries()) {
   });
 }
 
-test('nodes: a clock that is behind is down until it is corrected, with one warning', async (t) => {
+test('nodes: a node with a slow clock is down until that is fixed, with one warning', async (t) => {
   const { machines, cache, warnings, states } = start(t, 'behind');
   // The node with the wrong clock answers first, so the client starts with that node's time.
   machines[1].delayMs = 20;
@@ -183,7 +183,7 @@ test('nodes: a clock that is behind is down until it is corrected, with one warn
   assert.match(warnings[0], /node behind-a refuses writes .* clock is behind/);
 });
 
-test('nodes: one that started ahead is down until it restarts, as its warning says', async (t) => {
+test('nodes: a node that started with a fast clock is down until it restarts', async (t) => {
   const { machines, cache, warnings, states } = start(t, 'ahead');
   const write = () => keepWriting(cache);
   machines[2].skewMs = 3_600_000;

@@ -138,7 +138,7 @@ test('tokenFor: after a failure, a page asks again within a second', async (t) =
   assert.equal(world.cache.nodes[2].state, 'up');
 });
 
-test('a call that needs a node for its quorum ends the pause of a page', async (t) => {
+test('in a page, a call that needs a node for its quorum ends the backoff', async (t) => {
   const world = await World.start(t);
   await world.restartLate();
   await world.stopNode('b');
@@ -153,7 +153,7 @@ const CALLS = {
 };
 
 for (const [name, call] of Object.entries(CALLS)) {
-  test(`${name} ends the pause of a page if another node hangs, and succeeds`, async (t) => {
+  test(`in a page, ${name} ends the backoff if another node hangs, and succeeds`, async (t) => {
     const world = await World.start(t);
     await world.restartLate();
     await world.cache.set('k', 1);

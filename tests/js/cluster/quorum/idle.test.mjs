@@ -66,7 +66,7 @@ const allAreUp = (cache) => until('all are up', () => cache.nodes.every((it) => 
 
 for (const isExpired of [false, true]) {
   const how = isExpired ? 'an expired token' : 'no token';
-  test(`tokenFor: an idle client with ${how} pauses for up to a minute`, (t) =>
+  test(`tokenFor: an idle client with ${how} backs off for up to a minute`, (t) =>
     withNodes(t, {}, async ({ tickets, stop, restart }) => {
       Object.assign(tickets, { refused: new Set('c'), isExpired });
       await stop('c');
@@ -81,7 +81,7 @@ for (const [call, options] of [
   ['a read that has a quorum', {}],
   ['a near hit', { near: new TTLCache({ maxSize: 10 }), consistency: 'one' }],
 ]) {
-  test(`tokenFor: ${call} ends the long pause`, (t) =>
+  test(`tokenFor: ${call} ends the long backoff`, (t) =>
     withNodes(t, options, async ({ cache, tickets, stop }) => {
       await stop('c');
       await elapse(2 * MINUTE);
@@ -107,7 +107,7 @@ test('a client in use reaches a restarted node within a second, after any outage
     assert.ok((await timeOf(() => allAreUp(cache))) <= 1000);
   }));
 
-test('tokenFor: an idle client of a gateway pauses for up to a minute, until a call', async (t) => {
+test('tokenFor: an idle gateway client backs off for up to a minute, until a call', async (t) => {
   t.mock.method(Math, 'random', () => 0.5);
   const server = new ws.WebSocketServer({ host: '127.0.0.1', port: 0 });
   t.after(() => server.close());

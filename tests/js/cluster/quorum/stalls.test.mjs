@@ -91,7 +91,7 @@ test("whenUnavailable: 'load' stops waiting for silent nodes, until they answer"
 });
 
 virtualTest(
-  'failures beside calls that succeed do not make loads pass the cache',
+  'one unresponsive node does not make getOrSet bypass the other nodes',
   withCluster({}, async (cluster) => {
     const nodes = [cluster.address('a'), cluster.silent('b').node];
     const cache = cluster.client({ nodes, replicationFactor: 1 });

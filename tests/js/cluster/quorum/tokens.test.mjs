@@ -101,7 +101,7 @@ test('without a token from tokenFor nothing is opened, and the next gateway is t
   }
 });
 
-test('tokenFor must be a function, alone, and for nodes or a gateway', async () => {
+test('tokenFor must be a function, excludes token, and needs nodes or a gateway', async () => {
   const [url, tokenFor] = ['ws://a.invalid', () => 's3cr3t'];
   for (const make of [
     (options) => new DistributedCache({ nodes: [url], ...options }),

@@ -99,7 +99,7 @@ test('findWebSocket prefers the option, then the global, then the package ws', (
   assert.throws(() => findWebSocket('ws'), { code: 'ERR_CACHE_INVALID_ARGUMENT' });
 });
 
-test('an optional package is looked for from the program, then from its folder', () => {
+test('an optional package is resolved from the main script, then from the cwd', () => {
   const { argv } = process;
   const cwd = process.cwd();
   try {
@@ -241,7 +241,7 @@ realTest('nodes in threads are reached through the workers themselves', async ()
   }
 });
 
-test('a transport of the caller is asked for replies, and disposed of when the cache leaves it', async () => {
+test('a custom transport is used, and disposed of by reconfigure and close', async () => {
   const disposed = [];
   const transport = (node) => ({
     async request(frame, { signal }) {

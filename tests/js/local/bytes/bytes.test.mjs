@@ -274,7 +274,7 @@ test('a clock that uses the cache meanwhile does no harm', async () => {
   }
 });
 
-test('each entry of the package takes a storage of bytes, and so does require', async () => {
+test('bytes() works with every entry point, as ES module and as CommonJS', async () => {
   const core = readFileSync(packageFile('core.wasm'));
   for (const file of ['slim.js', 'slim.cjs', 'index.js', 'index.cjs']) {
     for (const storage of ['bytes.js', 'bytes.cjs']) {

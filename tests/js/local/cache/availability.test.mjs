@@ -70,7 +70,7 @@ test("a transaction's get does not return options as the value of a miss", async
   });
 });
 
-test('a value that a distributed cache would refuse is refused', async () => {
+test('an invalid whenUnavailable or consistency is still a TypeError', async () => {
   const cache = new TTLCache();
   for (const wrong of [{ whenUnavailable: 'lod' }, { consistency: 1 }]) {
     const error = { name: 'TypeError', code: 'ERR_CACHE_INVALID_ARGUMENT' };

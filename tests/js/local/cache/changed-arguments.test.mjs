@@ -40,7 +40,7 @@ const FUNCTIONS = {
 };
 
 for (const [name, make] of Object.entries(FUNCTIONS)) {
-  test(`${name} gives and stores what it does without the cache`, async () => {
+  test(`${name} is right even if the caller mutates an argument afterwards`, async () => {
     const [find, expected] = [make(), await askAll(rowsOf)];
     assert.deepEqual(await askAll(find), expected);
     assert.deepEqual(await Promise.all(TENANTS.map((tenant) => find({ tenant }))), expected);
@@ -77,7 +77,7 @@ test('a function that throws at once rejects all its callers, after one run', as
   await Promise.all([find({}), find({})].map((call) => assert.rejects(call, /run 1/)));
 });
 
-test('a function that clears its cache at once is not stored', async () => {
+test('a result is not stored if its function clears the cache synchronously', async () => {
   const cache = new TTLCache();
   assert.equal(await withCache(cache, () => (cache.sync.clear(), 1))({}), 1);
   assert.equal(cache.size, 0);

@@ -329,7 +329,7 @@ test('hooks are looked up at the call', async () => {
   assert.equal(await cache.get('a'), 3);
 });
 
-test('a hook may use the cache, other keys at least', async () => {
+test('a hook may read and write other keys of the cache', async () => {
   const cache = makeCache({
     async preSet(key, value) {
       if (key !== 'log') {

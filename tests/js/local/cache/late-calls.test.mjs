@@ -107,7 +107,7 @@ for (const [name, read] of Object.entries(READS)) {
   });
 }
 
-test('getOrSet: a call from before the invalidation does not ask again', async () => {
+test('getOrSet: a call from before the invalidation does not load again', async () => {
   const [cache, row] = [new TTLCache(), new Row()];
   const early = crowd(() => getOrSet(cache, row));
   await row.change(cache);
@@ -127,7 +127,7 @@ test("getOrSet: a later invalidation of the call's own tag causes no load", asyn
   assert.equal(await joined, 1);
 });
 
-test('getOrSetMany asks again only for the outdated keys, and keeps their order', async () => {
+test('getOrSetMany reloads only the outdated keys, and keeps their order', async () => {
   const cache = new TTLCache();
   const { promise, resolve } = deferred();
   for (const [key, tag] of Object.entries({ a: 't', b: 'u', c: 't' })) {
@@ -179,7 +179,7 @@ test('close: getOrSetMany keeps an outdated value while it waits for another key
   assert.deepEqual(await answer(), [1, 2]);
 });
 
-test('timeout: each of the two waits has all of it, and each is a lookup', async (t) => {
+test('timeout applies to each of the two waits, and each counts as a lookup', async (t) => {
   const timers = sinon.useFakeTimers({ toFake: ['Date', 'setTimeout', 'clearTimeout'] });
   t.after(() => timers.restore());
   const [cache, row] = [new TTLCache(), new Row()];

@@ -123,7 +123,7 @@ for (const [name, [held, steps]] of Object.entries(BESIDE_OVERDUE)) {
   });
 }
 
-test('the end of a replaced load leaves the new one shared, and open to a delete', async (t) => {
+test('after a replaced load ends, the new one can be joined and invalidated', async (t) => {
   const { cache, timers, runs, ask, settle } = setUp(t);
   await ask({ timeout: 100 });
   await ask({ fresh: true });

@@ -117,7 +117,7 @@ test('timers come to an end if the clock stands still, and with the subscription
   assert.equal(timers.size, 0);
 });
 
-test('an equal value is a change after the TTL has ended unnoticed; an object always is', () => {
+test('setting an equal value notifies only after expiry, or if it is an object', () => {
   const clock = manualClock();
   const cache = new TTLCache({ clock, defaultTtl: '1m', staleIfError: '1h' });
   const [seen, list] = [watch(cache, 'a'), []];
@@ -128,7 +128,7 @@ test('an equal value is a change after the TTL has ended unnoticed; an object al
   assert.deepEqual(seen, [1, 1, list, list]);
 });
 
-test('subscribing is neither counted nor a use, and bytes that stay are no change', async () => {
+test('subscribe counts no hit or use, and touch of bytes notifies nobody', async () => {
   const cache = new TTLCache({ maxSize: 2, storage: bytes() });
   await cache.setMany({ a: Uint8Array.of(1), b: 'b' });
   const seen = watch(cache, 'a');
@@ -177,7 +177,7 @@ test('listeners may fail, write, come and go while they are called', async () =>
   assert.deepEqual(calls, ['a throws', 'b', 'a rejects']);
 });
 
-test('a clear tells thousands of subscribers before it returns, also after all had left', () => {
+test('clear notifies 3,000 subscribers synchronously, also after an unsubscribe', () => {
   const cache = new TTLCache({ defaultTtl: Infinity });
   watch(cache, 'a').end();
   let calls = 0;

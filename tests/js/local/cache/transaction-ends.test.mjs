@@ -195,7 +195,7 @@ test('the timeout is for all runs together', () =>
     assert.ok(runs <= 4, `${runs} runs`);
   }));
 
-test('a timeout ends also runs that leave no time for timers', async (t) => {
+test('timeout also ends retries that never yield to the event loop', async (t) => {
   const cache = new TTLCache();
   let now = Date.now();
   const end = now + 3_000;
@@ -237,7 +237,7 @@ test('no timer is left when a transaction has ended', () =>
     assert.equal(clock.countTimers(), 0);
   }));
 
-test('no watch is left when a transaction has ended, however it did', async () => {
+test('no key stays watched after a transaction, however it has ended', async () => {
   const cache = new TTLCache({ maxSize: 5 });
   const { watches } = cache.sync.table;
   await cache.transaction((tx) => Promise.all([tx.get('a'), tx.has('b'), tx.get('a')]));

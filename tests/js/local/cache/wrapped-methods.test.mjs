@@ -113,7 +113,7 @@ test('an instance that nobody has any more is collected, though its results are 
   assert.equal(cache.size, 1);
 });
 
-test('a process that loads what another has persisted gets none of its instances', async () => {
+test('after a restart with persist, no instance gets the results of an old one', async () => {
   let snapshot;
   const store = { read: async () => snapshot, write: async (bytes) => void (snapshot = bytes) };
   const results = [];

@@ -63,7 +63,7 @@ test('expire keeps no value that another cache has just replaced or deleted', as
   }
 });
 
-test('the changes of one turn are one message', async () => {
+test('the changes of one event loop turn are sent as one message', async () => {
   const channel = new ScheduledChannel();
   const [a] = await tabs(channel, 2);
   for (let at = 0; at < 500; at++) a.sync.set(`k${at}`, at);

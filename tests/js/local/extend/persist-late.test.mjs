@@ -50,7 +50,7 @@ for (const [change, version, count] of [
   ['get', 1, 0],
   ['set', 2, 0],
 ]) {
-  test(`a ${change} before a late store of version ${version}: ${count} writes`, async (t) => {
+  test(`${change}: a late store of format version ${version} gets ${count} writes`, async (t) => {
     const { cache, errors, writes, answer } = await late(t);
     await cache[change]('theirs', 2);
     t.mock.timers.tick(LIMIT - 1);
@@ -93,7 +93,7 @@ for (const isClosed of [false, true]) {
   });
 }
 
-test('a store whose error is its own cause is written', async () => {
+test('a store is still written if its read error has a circular cause', async () => {
   const error = new Error('no read');
   error.cause = error;
   const writes = [];

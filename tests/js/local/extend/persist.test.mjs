@@ -335,7 +335,7 @@ test('a cache that was only read while it loaded writes nothing when it is close
   assert.equal(store.writes, 0);
 });
 
-test('a file has the old state or the new one, and no drafts', async () => {
+test('file leaves no temporary files, and a damaged file loads nothing', async () => {
   const name = path.join(path.dirname(newFile()), 'deep', 'cache.bin');
   const cache = new TTLCache({ persist: file(name, { delay: 1 }) });
   await cache.set('a', 1);

@@ -57,7 +57,7 @@ test('a cache that has evicted before is estimated after a warm-up', () => {
   assert.deepEqual(lruRates(watch), [0, 0, 0, 1]);
 });
 
-test('keys that only just fit, and were stored before the watch, hit from the limit on', () => {
+test('a loop over maxSize existing keys is estimated to hit from that limit on', () => {
   for (const maxSize of [100, 3_000, 4_000, 5_000]) {
     const cache = new TTLCache({ maxSize });
     loop(cache, maxSize, maxSize);

@@ -109,7 +109,7 @@ test('each eviction is counted and reported once', () =>
     assert.deepEqual(new Set(cache.sync.keys()), held);
   }));
 
-test('an eviction is counted and its deadline kept when memory grows for the ghosts', async () => {
+test('statistics and expiry stay right if the first eviction grows the memory', async () => {
   const maxSize = 100_000;
   const { TTLCache: Fresh } = await loadFresh();
   let now = 0;
@@ -188,7 +188,7 @@ const READERS = {
 };
 
 for (const [name, [open, keyOf = (id) => `session:${id}`]] of Object.entries(READERS)) {
-  test(`the misses of ${name} teach it to keep entries that are set only once`, () =>
+  test(`adaptive learns from misses of ${name} to keep entries that are set once`, () =>
     forSeeds(1, async (random) => {
       const cache = open();
       let hits = 0;

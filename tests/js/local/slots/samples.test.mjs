@@ -151,17 +151,17 @@ test('an index does not switch to a Map while it holds a very long key', () => {
   assert.deepEqual([map, isSampling], [undefined, false]);
 });
 
-test('misses of a key that looks like a held one change no sample', () => {
+test('misses that collide with a stored key do not change the sample positions', () => {
   const index = fill(2_000, (at) => `session:${1_000_000 + at}`);
   for (let at = 0; at < 5_000; at++) assert.equal(index.find('invoice:1000007'), undefined);
   assert.deepEqual(index.samples, []);
 });
 
-test('a sample ends with the number in which keys differ, also if its last digits are alike', () => {
+test('a sample ends where the varying number ends, even with equal last digits', () => {
   assert.equal(fill(2_000, (at) => `order:${100 * at}:invoice`).back, ':invoice'.length + 1);
 });
 
-test('a sample is added also if each key looks like only three others', () => {
+test('a sample is added even if each key collides with only three others', () => {
   const keyOf = (at) => `/products/${1000 + (at >> 2)}/reviews?lang=${'abcd'[at & 3]}`;
   assert.equal(fill(2_000, keyOf).samples.length, 2);
 });
@@ -203,7 +203,7 @@ test('a table that has grown is small again once it is cleared, also when it was
   assert.equal(index.table.length, length);
 });
 
-test('each record has the hash by which its key stands in the table', async () => {
+test("each entry's saved hash equals the hash of its key in the table", async () => {
   const { entry, memory } = await loadSources({
     entry: 'entry/default.ts',
     memory: 'wasm/memory.ts',

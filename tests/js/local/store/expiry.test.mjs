@@ -214,7 +214,7 @@ test('a sliding entry keeps the TTL that its jitter left it', async () => {
   assert.equal((await cache.getEntry('a')).expiresAt, clock.now() + 900);
 });
 
-test('jitter leaves a millisecond at least, and Infinity alone', async () => {
+test('jitter shortens no TTL below 1 ms, and does not change Infinity', async () => {
   let draws = 0;
   const random = () => {
     draws++;

@@ -18,7 +18,7 @@ const CALLS = {
 };
 
 for (const [name, call] of Object.entries(CALLS)) {
-  virtualTest(`${name} with stale windows keeps the timer of an equal call`, async () => {
+  virtualTest(`repeating ${name} with stale windows sets no new timer`, async () => {
     const cache = new TTLCache({ ...WINDOWS, cleanupInterval: '1s' });
     await call(cache, 'first');
     const { setTimeout: plain } = globalThis;

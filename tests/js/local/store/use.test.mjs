@@ -139,7 +139,7 @@ test('LFU breaks ties by recency, and a reinserted key starts with a new count',
   assert.equal(await victimOf(lfu), 'b');
 });
 
-test('LFU counts also more hits than its log holds, and forgets none before an eviction', () => {
+test('LFU counts all hits before an eviction, even more than its buffer holds', () => {
   const cache = new TTLLFUCache({ maxSize: 3 });
   for (const key of ['a', 'b', 'c']) {
     cache.sync.set(key, key);
