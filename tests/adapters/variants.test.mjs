@@ -87,7 +87,7 @@ for (const [name, start] of Object.entries(CHAINS)) {
 }
 
 for (const name of Object.keys(FRAMEWORKS)) {
-  test(`responseCache in ${name}: the URL's own X-Forwarded-Host is no variant`, async (t) => {
+  test(`responseCache in ${name}: X-Forwarded-Host equal to Host is no variant`, async (t) => {
     const all = [forwarded('localhost'), {}, forwarded('localhost')];
     assert.equal(await runsFor(t, APPS[`responseCache in ${name}`], {}, all), '111');
   });

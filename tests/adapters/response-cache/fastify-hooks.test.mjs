@@ -438,7 +438,7 @@ test('the fields of a 304 reach only its own client', async () => {
   assert.equal(headers['x-token'], undefined);
 });
 
-test('a page that shows a short cookie of a hook is not shared', async () => {
+test("a page that shows the short value of a hook's cookie is not shared", async () => {
   const onRequest = async ({ headers }, reply) =>
     void reply.header('set-cookie', `id=${headers.id}`);
   const page = ({ headers }, reply) =>
@@ -464,7 +464,7 @@ test('`private` prevents sharing even if middleware sets it in writeHead', async
   }
 });
 
-test('a stream that ends before its head is written is stored only after that', async () => {
+test('a stream that ends before writeHead is not stored until the headers are final', async () => {
   const onRequest = async (_, { raw }) => {
     const { writeHead } = raw;
     raw.writeHead = (...given) => writeHead.apply(raw.setHeader('set-cookie', 'a=1'), given);

@@ -34,7 +34,7 @@ const app = new Hono();
 app.get('/state', (context) => context.json(state));
 app.get('/release', (context) => context.json(state.steps++));
 
-// The field x-wait replaces the ten seconds for which a request waits for another.
+// The header x-wait overrides the ten seconds for which a request waits for another.
 let waitMs;
 const setRealTimeout = setTimeout;
 globalThis.setTimeout = (callback, ms) => {
@@ -165,7 +165,7 @@ async function startSlow(target) {
   return { send, slow, patient };
 }
 
-test('routeCache: a load becomes overdue after the overtaking request has ended', async () => {
+test('routeCache: waits for a stuck load end after a faster request has ended', async () => {
   const { send, slow, patient } = await startSlow('/route/1');
   assert.equal(await send('quick', 1), 'quick');
   assert.deepEqual([await patient, await send('later')], ['patient', 'later']);
@@ -173,7 +173,7 @@ test('routeCache: a load becomes overdue after the overtaking request has ended'
   assert.deepEqual([await slow, await send('last')], ['slow', 'slow']);
 });
 
-test('routeCache: waits that run out give a warning, and end no other wait', async () => {
+test('routeCache: timed-out waits cause a warning, and end no other wait', async () => {
   const { send, slow, patient } = await startSlow('/route/2');
   for (let count = 0; count < 10; count++) await send('failing', 1);
   await read('/release');

@@ -284,7 +284,7 @@ test('a cookie that is set in the same every() as the cache prevents sharing', a
   }
 });
 
-test('a replaced request is not taken for an earlier one, which would wait for it', async (t) => {
+test('a request that middleware replaces is not mistaken for an earlier one', async (t) => {
   t.mock.method(console, 'warn', () => undefined);
   const { app, cache, calls } = setUp(async (context, next) => {
     context.req.raw = new Request(context.req.raw);
@@ -298,7 +298,7 @@ test('a replaced request is not taken for an earlier one, which would wait for i
   assert.equal(cache.stats().refused, 0);
 });
 
-test('a page that shows a short cookie of middleware, or ends one, is not shared', async () => {
+test('a page is not shared if it shows a cookie value, or clears a cookie', async () => {
   const bytes = (text) => [...text].map((one) => new TextEncoder().encode(one));
   const answers = {
     '/body': (user) => [ReadableStream.from(bytes(`you are ${user}`))],
@@ -410,7 +410,7 @@ test('a stored response without a body is served without one', async () => {
   assert.equal(body, null);
 });
 
-test('a HEAD request that the cache does not answer gets no conditions of the cache', async () => {
+test('a HEAD request that the cache does not answer gets no added validators', async () => {
   const { app, calls, advance } = setUp();
   await (await app.request('/list')).text();
   advance(1_000_000);
@@ -418,7 +418,7 @@ test('a HEAD request that the cache does not answer gets no conditions of the ca
   assert.deepEqual(calls, ['/list', '/list']);
 });
 
-test('as the first middleware, the cache also works with an earlier app.fetch', async () => {
+test('as the first middleware, the cache works with a saved app.fetch reference', async () => {
   const app = new Hono();
   const { fetch } = app;
   app.use(responseCache(app, createCache({ shared: true, storage: 'memory' })));

@@ -10,7 +10,7 @@ import { gate } from '../lib/route-client.mjs';
 const { createCache } = await load('tidecache/http');
 
 for (const [name, start] of Object.entries(FRAMEWORKS)) {
-  test(`${name}: visitors before and after a purged render share the next one`, async () => {
+  test(`${name}: after a purge during a render, all visitors share one new render`, async () => {
     const cache = createCache({ shared: true, storage: 'memory' });
     const ends = [gate(), gate()];
     let runs = 0;

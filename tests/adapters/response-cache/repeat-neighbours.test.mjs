@@ -128,7 +128,7 @@ function testRepeat(start, way) {
     assert.equal(site.runs, 2);
   });
 
-  test('a repeat that needs a connection of its waiters lets them go after 500 ms', async (t) => {
+  test('requests stop waiting after 500 ms for a repeat that the pool blocks', async (t) => {
     t.mock.timers.enable({ apis: ['setTimeout'] });
     const site = siteOf(way);
     const { promise, resolve } = deferred();

@@ -149,7 +149,7 @@ test('Hono: a response that is not stored passes untouched', async () => {
   assert.equal(made.headers.get('cache-status'), 'tidecache;fwd=uri-miss;fwd-status=200');
 });
 
-test('Hono: outer middleware may begin to allow what a route never stored', async () => {
+test('Hono: a route is stored once outer middleware starts to add a lifetime', async () => {
   for (const readsBody of [false, true]) {
     const [app, cache] = [new Hono(), sharedCache()];
     let calls = 0;
@@ -167,7 +167,7 @@ test('Hono: outer middleware may begin to allow what a route never stored', asyn
   }
 });
 
-test('Hono: a response belongs to the request as it was before the handler', async () => {
+test('Hono: Vary uses the request headers from before the handler changed them', async () => {
   const [app, cache] = [new Hono(), sharedCache()];
   app.use(forHono.responseCache(app, cache));
   app.get('*', (context) => {
@@ -284,7 +284,7 @@ test('a closed cache serves nothing', async () => {
   await closing;
 });
 
-test('Hono: a page in a folder is served, and is gone when a write is answered', async (t) => {
+test('Hono: a page on disk is served, and is deleted before a POST is answered', async (t) => {
   const root = mkdtempSync(path.join(tmpdir(), 'tidecache-shortcut-'));
   t.after(() => rmSync(root, { recursive: true }));
   const [directory, copy] = ['cache', 'copy'].map((name) => path.join(root, name));

@@ -58,7 +58,7 @@ function testVaryBy(start) {
     assert.equal(await get(...others, ...others), '5 6 5 6');
   });
 
-  test('varyBy: a target whose query parsers read differently bypasses the cache', async (t) => {
+  test('varyBy: a URL with an ambiguous query bypasses the cache', async (t) => {
     const cache = new TTLCache();
     const appWith = (options) =>
       start(t, [{ cache, ttl: '1m', ...options }], () => ({ body: 'a' }));
@@ -82,7 +82,7 @@ function testVaryBy(start) {
     assert.deepEqual(await hitsOf(await appWith(), [...withoutHash, ...withoutHash]), withoutHash);
   });
 
-  test('varyBy: has keys that no other middleware reads, without the string', async (t) => {
+  test('varyBy: uses separate keys, which hold only a hash of its result', async (t) => {
     const cache = new TTLCache();
     const varied = await counting(start, t, [{ cache, ttl: '1m', varyBy: () => '' }]);
     const plain = await counting(start, t, [{ cache, ttl: '1m' }]);
@@ -197,7 +197,7 @@ async function slow(start, t, fields, held = 1) {
 }
 
 function testSlowHandlers(start) {
-  test('routeCache: once a load has been overtaken, nobody waits for it', async (t) => {
+  test('routeCache: nobody waits for a slow load once a later one succeeds', async (t) => {
     const site = await slow(start, t);
     t.mock.timers.tick(30_000);
     const first = site.get();
@@ -232,14 +232,14 @@ function testSlowHandlers(start) {
     await site.finish();
   });
 
-  test('routeCache: a load ends after a minute', async (t) => {
+  test('routeCache: a response that takes a minute is not stored', async (t) => {
     const site = await slow(start, t);
     t.mock.timers.tick(60_000);
     await site.finish();
     assert.equal(await site.get(), '2');
   });
 
-  test('routeCache: an invalidation during a slow handler wins', async (t) => {
+  test('routeCache: a response invalidated while loading is not stored', async (t) => {
     const site = await slow(start, t);
     t.mock.timers.tick(20_000);
     await site.cache.invalidateTags('a');

@@ -123,7 +123,7 @@ for (const [framework, { cookies }] of Object.entries(SHOPS)) {
         t.diagnostic(`SEED=${seed}: ${lines.length} responses, ${result.hits} hits`);
       }));
 
-    test(`${shop}: without the first middleware, everybody still sees the same`, () =>
+    test(`${shop}: without keepCookies, everybody still sees the same`, () =>
       forSeeds(SEEDS, async (_, seed) => {
         const traffic = { seed, ...LESS_TRAFFIC };
         const result = await visit(framework, traffic, { ...cached, hasNoFilter: true });

@@ -87,7 +87,7 @@ test('routeCache: a hit has no body if the response had none', async () => {
   assert.deepEqual([status, body, site.runs], [301, null, 1]);
 });
 
-test('both caches pass on a response whose status no Response can be made with', async () => {
+test('both caches pass on a status that the Response constructor rejects', async () => {
   // An upstream server may send any three digits, and workerd cannot clone a 101.
   for (const status of [101, 600, 999]) {
     const response = Object.defineProperties(new Response(null, { headers: PUBLIC }), {
@@ -250,7 +250,7 @@ async function afterWaiting(response, options) {
   return { site, sent: await site.ask({}, options) };
 }
 
-virtualTest('routeCache: only a whole or too large body overtakes a slow load', async () => {
+virtualTest('routeCache: only a whole or too large body ends waits for a load', async () => {
   const events = { headers: { 'content-type': 'text/event-stream' } };
   for (const [name, response, leavesAt, expected] of [
     ['whole', new Response('a'), 60_000, 'quick'],
@@ -278,7 +278,7 @@ virtualTest('routeCache: after a wait has run out, a cancellation reaches a stre
   }
 });
 
-virtualTest('routeCache: waitUntil lasts until an overtaken load is overdue', async () => {
+virtualTest('routeCache: waitUntil lasts until a slow load counts as stuck', async () => {
   const waits = [];
   const platform = { waitUntil: (work) => waits.push(work) };
   const { site } = await afterWaiting(new Response('a'), { platform });
@@ -288,7 +288,7 @@ virtualTest('routeCache: waitUntil lasts until an overtaken load is overdue', as
 });
 
 // `@hono/node-server` permanently replaces the global `Response`, so these tests come last.
-test("routeCache: a response that the handler writes to Node's is not stored", async (t) => {
+test("routeCache: a response that is written to env.outgoing is not stored", async (t) => {
   const site = new HonoSite(({ env }, run) => {
     env.outgoing.writeHead(200).write(`${run}`);
     void turn().then(() => env.outgoing.end());

@@ -80,7 +80,7 @@ function testSecondCache(start) {
 }
 
 function testBorrowedTtl(start) {
-  test('ttl: a second cache borrows it only for requests that the first accepts', async (t) => {
+  test('ttl: a second cache inherits it only for requests that the first accepts', async (t) => {
     const cache = new TTLCache();
     const outer = { cache, ttl: '1m', isAnonymous: ({ headers }) => !headers['x-key'] };
     for (const inner of [{ cache }, { cache, isAnonymous }]) {
@@ -93,14 +93,14 @@ function testBorrowedTtl(start) {
     assert.equal(await get(KEY, {}, KEY), '1 denied 1');
   });
 
-  test('ttl: a second cache that borrows it also obeys varyBy of the first', async (t) => {
+  test('ttl: a second cache that inherits it also obeys varyBy of the first', async (t) => {
     const cache = new TTLCache();
     const outer = { cache, ttl: '1m', varyBy: ({ headers }) => headers['x-key'] ?? '' };
     const get = await counting(start, t, [outer, { cache }]);
     assert.equal(await get(KEY, {}, { url: '/?a' }, KEY, {}), '1 2 3 1 2');
   });
 
-  test('isAnonymous: a second cache that is bypassed leaves nothing to the first', async (t) => {
+  test('isAnonymous: if the second cache is bypassed, the first stores nothing', async (t) => {
     const cache = new TTLCache();
     const inner = { cache, isAnonymous: ({ headers }) => !headers['x-key'] };
     const get = await counting(start, t, [{ cache, ttl: '1m' }, inner]);
@@ -195,7 +195,7 @@ function testMarked(start) {
     }
   });
 
-  test('routeCache: a request that is marked private gets no joined response', async (t) => {
+  test('routeCache: a request that is marked private shares no concurrent load', async (t) => {
     const [cache, end] = [new TTLCache(), gate()];
     const server = await start(t, [mark('private'), { cache, ttl: '1m' }], async ({ headers }) => ({
       body: `${await end}${headers['x-key']}`,

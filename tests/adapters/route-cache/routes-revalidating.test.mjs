@@ -105,7 +105,7 @@ for (const [name, start] of Object.entries(APPS)) {
       });
     }
 
-    test('routeCache: a visitor refills it whose cookies keepCookies has removed', async (t) => {
+    test('routeCache: a 304 refills it if keepCookies removed all cookies', async (t) => {
       const { runs } = await afterRevalidating(t, start, { cookie: '_ga=1' });
       assert.equal(runs, name === 'Hono' ? 1 : 2);
     });

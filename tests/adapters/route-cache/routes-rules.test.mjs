@@ -89,7 +89,7 @@ test('routeCache: Expires counts from Date, or else from now', async () => {
   }
 });
 
-test('routeCache: a Content-Length above 1,000,000 ends all waits with the head', async () => {
+test('routeCache: nobody waits for a body with a Content-Length over 1,000,000', async () => {
   for (const [length, expected] of [
     [1_000_000, [1, 500]],
     [1_000_001, [2, 0]],
@@ -237,7 +237,7 @@ const FIELDS = [
   ['set-cookie', undefined, 'id=bob', undefined, 'id=bob'],
 ];
 
-test("routeCache: a hit repeats the handler's changes to its own request's fields", async () => {
+test("routeCache: a hit replays the handler's changes to its request's headers", async () => {
   for (const row of FIELDS) {
     const [name, ofMiss, ofHit, change, expected] = row;
     const values = [ofMiss, ofHit];
@@ -256,7 +256,7 @@ test("routeCache: a hit repeats the handler's changes to its own request's field
   }
 });
 
-test('routeCache: a private request gets no hit unless the handler replaces the mark', async () => {
+test("routeCache: middleware's private prevents a hit unless the handler replaces it", async () => {
   const mark = (context) => context.header('cache-control', context.req.header('x-mark'));
   const [guest, member] = ['max-age=5', 'private'].map((value) => ({ 'x-mark': value }));
   for (const [change, expected] of [
@@ -335,7 +335,7 @@ test('routeCache: a stored value that cannot be sent as it is counts as a miss',
   }
 });
 
-test("isAnonymous: a second cache that borrows ttl asks the first one's again", async (t) => {
+test("isAnonymous: a second cache that inherits ttl calls the first one's again", async (t) => {
   t.mock.method(console, 'warn', () => {});
   const siteOf = (isAnonymous, handler) => {
     const outer = [routeCache(new TTLCache(), { ttl: '1m', isAnonymous })];

@@ -97,7 +97,7 @@ for (const backend of ['Redis', 'nodes']) {
       }
     });
 
-    test(`${name}: a slow request brings no old page back`, async () => {
+    test(`${name}: a response that is invalidated while loading is not shared`, async () => {
       for (const isOfHandler of [false, true]) {
         const fields = { ...PUBLIC, ...(isOfHandler && { 'cache-tag': 'row' }) };
         const route = routeOn(backend, framework, () => ({ fields }));
@@ -171,7 +171,7 @@ const isWaiting = ({ sent }) =>
   sent.calls.some(({ arguments: [{ name, args }] }) => name === 'get' && /lease:/.test(args[0]));
 
 for (const [name, start] of Object.entries(CHAINS)) {
-  test(`${name}: after a disconnect, no request that has waited elsewhere loads`, async (t) => {
+  test(`${name}: after a disconnect, remote waiters run their own handlers`, async (t) => {
     let [runs, arrivals] = [0, 0];
     const [isHeld, end, url] = [gate(), gate(), `/left/${name}`];
     const handler = async () => {

@@ -33,7 +33,7 @@ const HANDLERS = {
   stale: () => ({ body: 'stale', fields: { 'cache-control': 'max-age=0, stale-if-error=600' } }),
   'has no body': () => ({ status: 204, fields: { 'cache-control': 'max-age=60' } }),
   'ends its stream': () => ({ body: stream(500) }),
-  'sends only its head in time': () => ({ body: stream(8_000) }),
+  'sends only its headers in time': () => ({ body: stream(8_000) }),
   'ends just before it': () => elapse(4_400).then(HANDLERS.quick),
   'sends a 503': () => ({ status: 503, body: 'busy' }),
 };
@@ -58,7 +58,7 @@ function testOvertaking(start) {
     quick: 'quick',
     'has no body': 'quick',
     'ends its stream': 'quick',
-    'sends only its head in time': 'slow',
+    'sends only its headers in time': 'slow',
     'ends just before it': 'slow',
     'sends a 503': 'slow',
   })) {
@@ -76,7 +76,7 @@ function testOvertaking(start) {
     });
   }
 
-  test('routeCache: a handler overtakes a load even if its client has left', async (t) => {
+  test('routeCache: a faster handler ends waits even if its client has left', async (t) => {
     const { get, begin } = await startSite(t, start);
     await begin('slow');
     (await begin('quick')).destroy();
@@ -111,7 +111,7 @@ function testOvertaking(start) {
 }
 
 function testOtherLoads(start) {
-  test('routeCache: an overdue load ends no wait for another URL', async (t) => {
+  test('routeCache: a stuck load does not affect waits for another URL', async (t) => {
     const { get, begin } = await startSite(t, start);
     await begin('stuck', '/other');
     await begin('quick', '/other');
@@ -120,7 +120,7 @@ function testOtherLoads(start) {
     assert.equal(await get('quick'), 'slow');
   });
 
-  test('routeCache: an overtaken load that ends in time ends no wait for the next', async (t) => {
+  test('routeCache: a slow load that ends in time does not affect the next load', async (t) => {
     const { cache, get, begin } = await startSite(t, start);
     await begin('slow');
     await begin('ends just before it');
@@ -132,7 +132,7 @@ function testOtherLoads(start) {
 }
 
 function testFallbackAndWarning(start) {
-  test('routeCache: stale-if-error ends all waits, but makes no load overdue', async (t) => {
+  test('routeCache: stale-if-error ends all waits, but marks no load as stuck', async (t) => {
     const { cache, get, begin } = await startSite(t, start);
     await get('stale');
     await begin('stuck');

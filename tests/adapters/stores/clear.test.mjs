@@ -21,7 +21,7 @@ const { createStorage } = await load('unstorage');
 const NEVER = { delay: ENDLESS_TIMEOUT_MS, loadTimeout: ENDLESS_TIMEOUT_MS };
 
 for (const [version, Version] of Object.entries({ 5: Keyv, 6: Keyv6 })) {
-  test(`Keyv ${version}: awaited removals are stored, and a clear takes few writes`, async (t) => {
+  test(`Keyv ${version}: deletes are persisted, and clear needs few file writes`, async (t) => {
     const name = newFile();
     const open = (path) => new TTLCache({ maxSize: 1000, persist: file(path, NEVER) });
     const sizeAfterKill = async () => (await open(copyOf(name)).items()).length;

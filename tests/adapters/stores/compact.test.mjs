@@ -71,7 +71,7 @@ test("Next's handler for 'use cache' shares a compact result, and revalidates it
   assert.equal(await writer.get('k', []), undefined);
 });
 
-test('routeCache shares its responses, which stay bytes', async (t) => {
+test('routeCache shares its responses, and does not use the compact format', async (t) => {
   let runs = 0;
   const caches = openBoth(t);
   const apps = caches.map((cache) =>

@@ -37,7 +37,7 @@ async function lifetimeOf(host, ttl) {
 }
 
 for (const [host, unitMs] of Object.entries({ Keyv: 1, unstorage: 1000, Apollo: 1000 })) {
-  test(`${host}: a TTL may be a number as text; another is ignored with a warning`, async (t) => {
+  test(`${host}: a numeric string is a TTL; an invalid TTL causes a warning`, async (t) => {
     const { mock } = t.mock.method(console, 'warn', () => undefined);
     for (const ttl of ['60000', ' 6e4\n'])
       assert.equal(await lifetimeOf(host, ttl), 60_000 * unitMs);
@@ -54,7 +54,7 @@ for (const [host, unitMs] of Object.entries({ Keyv: 1, unstorage: 1000, Apollo: 
   });
 }
 
-test('Keyv 5 passes on a TTL as the cache itself takes it', async () => {
+test('with Keyv 5, a TTL may also be a duration string or an options object', async () => {
   for (const ttl of ['5m', { ttl: 300_000 }]) assert.equal(await lifetimeOf('Keyv', ttl), 300_000);
 });
 

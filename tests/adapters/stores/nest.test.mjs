@@ -37,7 +37,7 @@ async function startShop(cache, database) {
   return { app, prices: app.get(Prices) };
 }
 
-test('CacheModule has near hits, and survives an outage', async ({ open, other, logged }) => {
+test('CacheModule uses the near cache, survives an outage', async ({ open, other, logged }) => {
   const network = await open({ near: new TTLCache({ maxSize: 100 }), consistency: 'one' });
   const { cache } = network;
   const database = new Map(Object.entries({ tea: 499, milk: 99, rice: 199, salt: 49 }));

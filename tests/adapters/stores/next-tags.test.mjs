@@ -118,14 +118,14 @@ function clients(t) {
 }
 
 for (const [name, open] of Object.entries(HANDLERS)) {
-  test(`${name}: nothing that was revalidated comes back, whatever the cache loses`, () =>
+  test(`${name}: a revalidated entry is never served, whatever the cache evicts`, () =>
     forSeeds(5, (random) => search(open, random, true)));
 
-  test(`${name}: lost markers and new paths cause no miss while the log is there`, () =>
+  test(`${name}: with the revalidation log, evicted tags and new paths cause no miss`, () =>
     forSeeds(5, (random) => search(open, random, false)));
 
   for (const evictionPolicy of ['lru', 'lfu', 'sieve', 'adaptive']) {
-    test(`${name}: a crawler brings nothing back, with ${evictionPolicy}`, async () => {
+    test(`${name}: evictions by ${evictionPolicy} revive no revalidated entry`, async () => {
       const handler = open(new TTLCache({ maxSize: 100, evictionPolicy }));
       for (const id of range(10)) {
         await handler.set(`/${id}`, [`${id}`]);
@@ -139,7 +139,7 @@ for (const [name, open] of Object.entries(HANDLERS)) {
     });
   }
 
-  test(`${name}: a full revalidation log keeps entries that have their tag markers`, async () => {
+  test(`${name}: a full revalidation log keeps entries whose tags are cached`, async () => {
     const cache = new TTLCache({ maxSize: 1_000 });
     const handler = open(cache);
     for (const key of ['kept', 'changed']) await handler.set(key, [key]);
@@ -152,7 +152,7 @@ for (const [name, open] of Object.entries(HANDLERS)) {
     assert.equal(await handler.state('later'), 'fresh');
   });
 
-  test(`${name}: a profile makes an entry stale until it expires, also after a loss`, async () => {
+  test(`${name}: a profile makes an entry stale until it expires, despite evictions`, async () => {
     const cache = new TTLCache({ maxSize: 100 });
     await open(cache).set('a', ['t']);
     await open(cache).revalidate(['t'], { expire: 3_600 });
@@ -163,7 +163,7 @@ for (const [name, open] of Object.entries(HANDLERS)) {
     assert.equal(await open(cache).state('a'), 'miss');
   });
 
-  test(`${name}: an entry outlives the TTL of an older marker`, async () => {
+  test(`${name}: an entry stays fresh when the older record of its tag expires`, async () => {
     const handler = open(new TTLCache({ defaultTtl: '1h' }));
     for (const key of ['a', 'b']) {
       await handler.set(key, ['t']);
@@ -172,7 +172,7 @@ for (const [name, open] of Object.entries(HANDLERS)) {
     assert.deepEqual([await handler.state('a'), await handler.state('b')], ['miss', 'fresh']);
   });
 
-  test(`${name}: the log keeps what several instances revalidate at once`, async (t) => {
+  test(`${name}: the log keeps concurrent revalidations of several instances`, async (t) => {
     const caches = clients(t);
     const handlers = caches.map((cache) => open(cache));
     const tags = range(12).map(String);
@@ -216,7 +216,7 @@ test('notFound replaces a page, and 0.2.0 reads it as a miss', async () => {
   assert.deepEqual((await handler.get('/a')).value, { kind: 'PAGES' });
 });
 
-test('wrong options are refused', () => {
+test('nextCacheHandler throws for invalid options', () => {
   for (const options of [{ profile: true }, { profiles: 'max' }, true]) {
     const create = () => today.nextCacheHandler(new TTLCache(), options);
     assert.throws(create, { name: 'TypeError', code: 'ERR_CACHE_INVALID_ARGUMENT' });

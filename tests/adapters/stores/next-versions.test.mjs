@@ -33,7 +33,7 @@ async function start(t, version, port) {
   };
 }
 
-test('processes of 0.8.0 and of today get no outdated value from each other', async (t) => {
+test('processes of 0.8.0 and of this version share no outdated value', async (t) => {
   const redis = await RedisServers.start(PROGRAMS.redis);
   const line = await TcpProxy.forTest(t, redis.port);
   const [old, today] = await Promise.all([

@@ -118,7 +118,7 @@ for (const [name, call] of Object.entries(FIRST_CALLS)) {
   });
 }
 
-test('clear removes nothing if the store cannot tell which Keyv asks', async (t) => {
+test('clear removes nothing if the store cannot tell which Keyv called it', async (t) => {
   const cache = open(t);
   const store = keyvStore(cache);
   const keyvs = ['a', 'b'].map((namespace) => new Keyv({ store, namespace }));
@@ -127,7 +127,7 @@ test('clear removes nothing if the store cannot tell which Keyv asks', async (t)
   assert.deepEqual(await keysOf(cache), ['a:k', 'b:k']);
 });
 
-test('clear of a Keyv with a whole namespace of the cache lists nothing', async (t) => {
+test('clear lists no keys if the Keyv has its own namespace of the cache', async (t) => {
   const methods = new Set();
   const engine = customEngine(new ListedRows().driver((method) => methods.add(method)));
   const part = open(t, { engine }).namespace('keyv');
@@ -159,7 +159,7 @@ test('unstorage lists and clears below a base', async (t) => {
   assert.deepEqual(await storage.getKeys(), ['ab:1']);
 });
 
-test("the adapters use a subclass's own keys, as before the class had one", async () => {
+test("the adapters call the keys() method that a subclass overrides", async () => {
   class Indexed extends DistributedCache {
     async *keys(pattern = '*') {
       yield `a:${pattern}`;
@@ -170,7 +170,7 @@ test("the adapters use a subclass's own keys, as before the class had one", asyn
   await cache.close();
 });
 
-test("an unprefixed Keyv clears only what a subclass's own keys lists, as in 0.6.0", async (t) => {
+test("an unprefixed Keyv clears only what a subclass's keys() lists, as in 0.6.0", async (t) => {
   const released = await Promise.all(
     ['cluster', 'redis', 'keyv'].map((entry) => loadReleased('0.6.0', entry)),
   );
@@ -209,7 +209,7 @@ const FORWARDERS = {
 };
 
 for (const [name, forward] of Object.entries(FORWARDERS)) {
-  test(`clear leaves other services' keys if ${name} forwards keys`, async (t) => {
+  test(`clear leaves other services' keys if ${name} forwards keys()`, async (t) => {
     const cache = open(t);
     await cache.setMany({ 'keyv:other': 1, other: 2 });
     const forwarder = forward(cache, t);
@@ -221,7 +221,7 @@ for (const [name, forward] of Object.entries(FORWARDERS)) {
     }
   });
 
-  test(`a store without a namespace still clears the cache if ${name} forwards keys`, async (t) => {
+  test(`a store without a namespace clears the cache if ${name} forwards keys()`, async (t) => {
     const cache = open(t);
     const forwarder = forward(cache, t);
     await new Keyv({ store: keyvStore(forwarder), namespace: 'users' }).set('ada', 1);
@@ -239,13 +239,13 @@ test('an unprefixed Keyv clears a namespace of the cache whose methods are bound
   assert.deepEqual(await keysOf(part), []);
 });
 
-test('an object whose keys throws or rejects works as long as nothing is listed', async () => {
+test('an object whose keys() throws or rejects works as long as nothing is listed', async () => {
   for (const keys of [assert.fail, async () => assert.fail()]) {
     assert.equal(await keyvStore({ get: async () => 1, keys }).get('k'), 1);
   }
 });
 
-test('an object whose keys opens a missing file causes no uncaught error', async () => {
+test('an object whose keys() opens a missing file causes no uncaught error', async () => {
   let stream;
   const keys = () => (stream = fs.createReadStream(path.join(project, 'no-index-yet')));
   assert.equal(await keyvStore({ get: async () => 1, keys }).get('k'), 1);
@@ -356,7 +356,7 @@ function newBuild(t, time = new Date()) {
   return { fs: nodeFs, serverDistDir, revalidatedTags: [] };
 }
 
-test("a page that is too large is a miss in all instances, and never the build's", async (t) => {
+test("a too large page is a miss in all instances, even if it was prerendered", async (t) => {
   const released = await loadReleased('0.6.0', 'next');
   const handlers = [nextCacheHandler, nextCacheHandler, released.nextCacheHandler].map(
     (classOf) => new (classOf(open(t)))(newBuild(t)),
@@ -372,7 +372,7 @@ test("a page that is too large is a miss in all instances, and never the build's
   }
 });
 
-test('a shared cache does not vouch for files older than its TTL, although it lists', async (t) => {
+test("a prerendered page is a miss if it is older than the shared cache's TTL", async (t) => {
   const build = newBuild(t, new Date(Date.now() - 3_600_000));
   const read = (defaultTtl) =>
     new (nextCacheHandler(open(t, { defaultTtl })))(build).get('/a', PAGES);

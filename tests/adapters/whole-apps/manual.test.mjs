@@ -15,7 +15,7 @@ async function assertQuoted(quotes) {
   }
 }
 
-test('the manual has the rules by which the search lets a response be reused', () =>
+test('the manual states each rule by which the oracle lets a response be reused', () =>
   assertQuoted(RULES));
 
 for (const { name, quotes } of LIMITS) {

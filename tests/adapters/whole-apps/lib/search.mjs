@@ -60,7 +60,7 @@ function testLimits(framework, build) {
 
 /** Declares the test of random apps. With `RELEASE=0.11.0`, it tests that release. */
 function testDrawnApps(framework, build) {
-  test(`whole apps in ${framework} answer with a cache as they may without one`, async (t) => {
+  test(`random ${framework} apps respond as they do behind a correct shared cache`, async (t) => {
     const tidecache = await entriesOf(process.env.RELEASE);
     const totals = {};
     const add = (name, count) => (totals[name] = (totals[name] ?? 0) + count);
