@@ -288,7 +288,7 @@ virtualTest('routeCache: waitUntil lasts until a slow load counts as stuck', asy
 });
 
 // `@hono/node-server` permanently replaces the global `Response`, so these tests come last.
-test("routeCache: a response that is written to env.outgoing is not stored", async (t) => {
+test('routeCache: a response that is written to env.outgoing is not stored', async (t) => {
   const site = new HonoSite(({ env }, run) => {
     env.outgoing.writeHead(200).write(`${run}`);
     void turn().then(() => env.outgoing.end());

@@ -159,7 +159,7 @@ test('unstorage lists and clears below a base', async (t) => {
   assert.deepEqual(await storage.getKeys(), ['ab:1']);
 });
 
-test("the adapters call the keys() method that a subclass overrides", async () => {
+test('the adapters call the keys() method that a subclass overrides', async () => {
   class Indexed extends DistributedCache {
     async *keys(pattern = '*') {
       yield `a:${pattern}`;
@@ -356,7 +356,7 @@ function newBuild(t, time = new Date()) {
   return { fs: nodeFs, serverDistDir, revalidatedTags: [] };
 }
 
-test("a too large page is a miss in all instances, even if it was prerendered", async (t) => {
+test('a too large page is a miss in all instances, even if it was prerendered', async (t) => {
   const released = await loadReleased('0.6.0', 'next');
   const handlers = [nextCacheHandler, nextCacheHandler, released.nextCacheHandler].map(
     (classOf) => new (classOf(open(t)))(newBuild(t)),
