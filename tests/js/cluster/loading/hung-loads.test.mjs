@@ -1,4 +1,4 @@
-/** The warning of both caches about a load that calls still join after a long time. */
+/** Both cache classes warn of a hung load: one that calls still join after a long time. */
 import assert from 'node:assert/strict';
 
 import '../../../lib/untracked.mjs';

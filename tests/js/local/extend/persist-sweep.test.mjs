@@ -62,7 +62,7 @@ class Run {
   #errors = 0;
   #version = 0;
   #model = new Map(KEYS.slice(1).map((key) => [key, valueOf(key, 0)]));
-  /** What a restart may find: the last acknowledged state, and each later one. */
+  /** The states that a restart may find: the last acknowledged one, and each later one. */
   #allowed = [textOf(this.#model)];
   #isRefused = false;
 
