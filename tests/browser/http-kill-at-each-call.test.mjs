@@ -192,7 +192,7 @@ for (const step of STEPS) {
       }
     }
     assert.ok(fatal > 1, `it made ${fatal - 1} calls`);
-    // Move the barrier out of reach, so that the calls of `look` do not hang.
+    // Set the number of the call that hangs so high that no call of `look` reaches it.
     await page.evaluate(() => globalThis.ask({ arm: 1e9 }));
     const held = await look(page);
     for (const name of step.mayLack ?? []) delete held[name];

@@ -122,7 +122,7 @@ async function activateInPage(base) {
   }
 }
 
-/** Resolves with the paths of the files in all precaches, old ones by the name of their cache. */
+/** Resolves with the sorted paths of the files in all caches whose name contains `precache`. */
 const storedIn = (page) =>
   page.evaluate(async () => {
     const names = (await caches.keys()).filter((name) => name.includes('precache'));

@@ -1,4 +1,7 @@
-/** Which requests start a generated worker in Chromium, and what it prepares then. */
+/**
+ * Static routing of a generated service worker in Chromium: which requests reach the worker, and
+ * which storage it opens when it starts.
+ */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 

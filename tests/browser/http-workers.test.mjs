@@ -1,6 +1,6 @@
 /**
- * What a page gets through a generated worker and through custom ones, in Chromium: media of a CDN,
- * data of Next.js, redirects, and files that the host rewrites. Also the advice of the manual.
+ * Generated and custom service workers in Chromium, with media from a CDN, Next.js data, redirects,
+ * and files that the host rewrites. Also tests the advice of the manual.
  */
 import assert from 'node:assert/strict';
 import { mkdtemp, readFile } from 'node:fs/promises';
@@ -198,7 +198,7 @@ async function checkDownloads(tab, site, downloads) {
   assert.equal(await get(tab, '/plain.js', { headers: { range: 'bytes=2-' } }), 'written');
   await until('a check has arrived', () => downloads.length > 0);
   assert.deepEqual(new Set(downloads), new Set(['/plain.js']));
-  // A use may share a slow check with the one before it.
+  // Two requests may share one revalidation if that is slow.
   assert.ok(downloads.length <= 2, `${downloads.length} downloads for two uses and a range`);
 
   // The browser's HTTP cache has a fresh copy of the other content.
@@ -287,7 +287,7 @@ test('audio without CORS plays through a route with the option opaque', async (t
   assert.equal(await get(tab, `${atOnce.url}/a`, init), 'failed', 'a range is not the whole file');
 });
 
-/** Returns the longest code in the row for an option of Workbox. */
+/** Returns the longest code span in the migration guide's table row for a Workbox option. */
 function codeFor(option) {
   const row = migration.split('\n').find((line) => line.startsWith(`| \`${option}`));
   const spans = Array.from(row.matchAll(/`([^`]+)`/g), ([, code]) => code);

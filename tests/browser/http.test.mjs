@@ -169,7 +169,8 @@ test('an abort ends the wait for another page, and leaves no lock behind', () =>
       const pending = async () => (await navigator.locks.query()).pending.length;
       while ((await pending()) === 0);
       caller.abort();
-      // The request for the lock is still pending, so it is not its time limit that ended the wait.
+      // The lock request is still pending, which shows that the abort ended the wait, not a
+      // timeout.
       const seen = [await waiting.catch(({ name }) => name), await pending()];
       answer.resolve(new Response('report'));
       await (await slow).text();

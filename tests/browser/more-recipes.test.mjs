@@ -1,4 +1,4 @@
-/** The recipes of the guide for pages in the combinations that recipes.test.mjs leaves out. */
+/** The browser cache recipes with the frameworks and browsers that recipes.test.mjs leaves out. */
 import { startFirefox, startFullChromium } from '../lib/browsers/browsers.mjs';
 import { makeApp, recipeTests } from './lib/recipes.mjs';
 

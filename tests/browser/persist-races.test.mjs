@@ -213,7 +213,7 @@ test('a loaded entry keeps its version while those of expired entries are pruned
     time += 100;
     await late.getMany(keys);
     await late.delete('other');
-    // An update of the deadline counts only with the version that is stored.
+    // `touch` is only persisted if the entry still has the same version as the stored one.
     await late.namespace('n').touch('user', 1_000);
     await late.flush();
     return (await nextVisit('pruned'))?.expiresAt - time;

@@ -42,7 +42,7 @@ const allShow = (text) =>
 
 const TOO_FEW_NODES = /\d of 2 nodes|needs 2 nodes/;
 
-/** The time of day in the last note that all have shown. */
+/** The time of day, such as `at noon`, in the last board message that all programs have shown. */
 let lastWritten;
 
 /** Resolves with what a program shows: its `text`, `author` and `error`. */
@@ -129,7 +129,7 @@ test('the board says why it fails without two nodes, and recovers with them', as
   await allShow(TOO_FEW_NODES);
   await press('Start b', 'Kill b');
   await press('Start c', 'Kill c');
-  // The note may be lost with two of its three replicas.
+  // The board's message may be lost, since two of its three replicas were killed.
   await allShow(lastWritten === 'at noon' ? /Fog at noon|No note yet/ : /Fog at|No note yet/);
   await watching((hasPaused) => writeInTurn('at dusk', hasPaused));
   assert.deepEqual(thrown, []);

@@ -1,7 +1,7 @@
 /** Damages valid input at random, for the tests of parsers. */
 import { amount, forSeeds, longer, told } from './random.mjs';
 
-/** What parsers treat specially: lengths at their limits, delimiters, and values of JSON. */
+/** Byte sequences that parsers treat specially: extreme lengths, delimiters and JSON values. */
 const PIECES = [
   ...['\0', '\x7f', '\x80', '\xff', '\xff\xff\xff\x7f', '\xff\xff\xff\xff', '\0\0\0\0'],
   ...['\0\0\0\0\0\0\xf0\x7f', '\0\0\0\0\0\0\xf8\xff', '\r\n', '\n', '"', '\\', ',', ':', '../'],
@@ -45,8 +45,8 @@ export function mutateJson(random, value) {
 }
 
 /**
- * Calls `check` with inputs from `make`: `count` of them, four times as many with all seeds, and
- * 200 times as many in a long search. An error names the seed and the input.
+ * Calls `check` with inputs from `make`: `count` of them, four times as many with `ALL_SEEDS=1`,
+ * and 200 times as many with `LONG_SEARCHES=1`. An error names the seed and the input.
  */
 export function forMutations(count, make, check) {
   return forSeeds(longer(amount(1, 4), 200), async (random) => {

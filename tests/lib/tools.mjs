@@ -53,7 +53,10 @@ export async function consoleErrors(work) {
   return errors;
 }
 
-/** Stops `performance.now()` for a test with fake timers, so that a busy machine is no pause. */
+/**
+ * Freezes `performance.now()` in a test with fake timers, so that the cache does not mistake a busy
+ * machine for a pause of the process.
+ */
 export function stopClock(t) {
   const now = performance.now();
   t.mock.method(performance, 'now', () => now);

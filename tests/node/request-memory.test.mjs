@@ -1,4 +1,7 @@
-/** Reading a request takes at most ten times its size, and its limits keep their answers. */
+/**
+ * The memory use of `tidecache-node`: reading a request takes at most ten times its size. Also
+ * tests the replies to requests that exceed a limit.
+ */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
@@ -20,7 +23,7 @@ function peakBytes({ child: { pid } }) {
 
 /** Asserts that a server grows by at most `limit` bytes during `send`, and returns its result. */
 async function within(native, limit, send) {
-  // The first request loads the code.
+  // Warm up first, so that loading the server's code does not count as growth.
   await post(native, '/pipeline', [['MGET', 'a', 'b', 'c']]);
   const before = peakBytes(native);
   const result = await send();

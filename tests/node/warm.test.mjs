@@ -206,7 +206,7 @@ test('a node that cannot save says so and ends with a failure', async (t) => {
 
 test('foreign files with the names of the .lock and .tmp files are kept', async (t) => {
   const { file, start } = place(t);
-  // The node's own lock is empty, or one zero.
+  // The node's own lock file is empty or has one zero byte, so none of these can be its own.
   for (const [ending, text] of [
     ['lock', 'my notes\n'],
     ['lock', '1'],

@@ -1,4 +1,4 @@
-/** What an editor shows for a typical program, by TypeScript's language service. */
+/** Editor hovers and completions for a typical program, from TypeScript's language service. */
 import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 import path from 'node:path';

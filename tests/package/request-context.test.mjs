@@ -8,7 +8,7 @@ import { lastJson, makeProject, run } from '../lib/projects/project.mjs';
 import { BUN, DENO, NODES } from '../lib/projects/runtimes.mjs';
 import { askWorkerd } from '../lib/projects/workerd.mjs';
 
-/** Resolves with the request in which the sweeper calls a listener. */
+/** Source of `sweep`, which resolves with the request context in which `onEvicted` is called. */
 const SWEEP = `import { AsyncLocalStorage } from 'node:async_hooks';
 const request = new AsyncLocalStorage();
 const sweep = (TTLCache) => new Promise((resolve) => {
@@ -50,7 +50,7 @@ for (const [name, { program, version }, args] of [
   test(`${name} ${version} frees finished requests, and sweeps outside them`, async () => {
     const { listener, kept } = lastJson(await run(program, [...args, 'app.mjs'], { cwd: project }));
     assert.equal(listener, 'none');
-    // The stack may still refer to a few.
+    // The stack may still refer to a few of the request contexts.
     assert.ok(kept <= 10, `${kept} of 200 are in memory`);
   });
 }

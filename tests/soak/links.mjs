@@ -21,7 +21,8 @@ const [RECOVERY_GOAL_S, LOAD_GOAL, GROWTH_GOAL_MB] = [5, 0.9, 50];
 const [FAULT_MS, WATCH_MS, TIMEOUT_MS] = [12_000, 10_000, 1_000];
 const [SETTLE_MS, LOAD_MS, ENDLESS] = [3_000, 5_000, 1e9];
 /**
- * The callers and lines of the workloads. Less bandwidth keeps 500 sockets from using up the CPU.
+ * The clients and network conditions of the workloads. `CROWDED` has less bandwidth, so that its
+ * 500 sockets do not use up the CPU.
  */
 const FAR = { clients: 1, delayMs: 50, bytesPerMs: 500, underWay: 150 };
 const CROWDED = { clients: 500, delayMs: 1, bytesPerMs: 100, underWay: 30 };
@@ -210,7 +211,7 @@ async function loads({ delayMs, bytesPerMs, underWay }, { ticks, offer, lines, m
 const recoveriesOf = (link) =>
   Promise.all(Object.keys(FAULTS).map((fault) => withLink(link, 1, (all) => recovery(fault, all))));
 
-/** Loads a link. Resolves with the cells of its row, and whether it meets the goals. */
+/** Runs the workload on a link. Resolves with its table row, and whether it meets the goals. */
 async function rowOf(link, recoveries) {
   const seconds = await recoveries;
   const load = link[0] === 'gateway' ? CROWDED : FAR;
@@ -245,7 +246,7 @@ const printRow = async (name) => {
   print([name, ...cells]);
   if (!isMet) missed.push(name);
 };
-// The faults come first, since starting their many processes would stall the lines of a load.
+// Test the faults first, since starting their many processes would stall a workload's proxies.
 await twoAtOnce(names, (name) => {
   recoveries[name] = recoveriesOf(LINKS[name]);
   return recoveries[name].catch(() => undefined);

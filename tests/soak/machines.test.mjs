@@ -20,7 +20,8 @@ const COMPILED = ['target/wasm', 'target/xtask/stamps', 'target/xtask/tools/bin/
 const TEST_FILE = 'tests/js/local/store/keys.test.mjs';
 const PASSED = /^[1-9]\d* passed, 0 failed$/m;
 
-// Below the repository, Node would find its node_modules, and hide a failed install.
+// Clone outside the repository. Inside, Node would find the repository's node_modules, which would
+// hide a failed install.
 const folder = await mkdtemp(path.join(tmpdir(), 'tidecache-machines-'));
 const clone = path.join(folder, 'clone');
 const inClone = (...names) => path.join(clone, ...names);

@@ -1,8 +1,8 @@
 /**
- * `cargo xtask soak outages`: a shop under load goes through each outage of its Redis, with `ROUNDS`
- * seeds from `SEED` on. It fails if Tidecache, on ioredis or node-redis, fails a request or gives a
- * late outdated answer. That is a limit of one second, so the machine has to be quiet. It also
- * tests a failover behind one address.
+ * `cargo xtask soak outages`: a shop under load goes through each outage of its Redis, with
+ * `ROUNDS` seeds from `SEED` on. It fails if Tidecache, on ioredis or node-redis, fails a request
+ * or still gives an outdated answer after a grace period. That period is one second, so the machine
+ * has to be quiet. It also tests a failover behind one address.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';

@@ -138,7 +138,7 @@ function persistTests() {
   });
 }
 
-/** What the next page does to the cache, and the entries that the first page has after Back. */
+/** Each case: its name, the next page's change, and the first page's entries after Back. */
 const MEANWHILE = [
   ['nothing', () => {}, { user: 'ada', cart: 1 }],
   ['a sign-out', () => cacheOf().clear(), {}],

@@ -407,7 +407,7 @@ async function fullStorageAndGuests({ api, open }) {
   api.name = undefined;
   await tab.evaluate(() => cache.expire('/api/me'));
   await shows(tab, 'Guest');
-  // The guest's value is in the cache, and is no sign of a session.
+  // The cached value for an anonymous user must not count as a session, so no clear follows.
   await tab.evaluate(() => fetchJson('/api/me').catch(() => undefined));
   assert.equal(await clearsOf(tab), 1);
 
@@ -569,7 +569,7 @@ async function refusedData({ api, open }) {
     await tab.evaluate(() => signIn({ name: 'Ada' }));
   }
 
-  // A session that outlives a refused sign-out ends like any other.
+  // After a rejected sign-out, the tabs still detect when the server later ends the session.
   api.signOutStatus = 403;
   assert.equal(await tab.evaluate(() => signOut()), false);
   await bothShow('Ada');

@@ -1,6 +1,7 @@
 /**
- * What tabs with `persist` and `channel` may show. Each value is written once, so its id tells when
- * its `set` or its load began. Time is the number of the step: calls in one step have no order.
+ * The consistency model of tabs with `persist` and `channel`, for the random walk in walk.mjs. Each
+ * value is written once, so its id tells when its `set` or its load began. Time is the number of
+ * the step: calls in one step have no order.
  *
  * 1. No tab and no visit sees a value from before a removal that covers it, or from before a
  *    flushed `set` of its key.
@@ -39,7 +40,7 @@ export class Model {
     return id;
   }
 
-  /** Notes a call that has resolved. `isRace`: another tab has made a call in this step. */
+  /** Records a call that has resolved. `isRace`: another tab has made a call in this step. */
   note(call, result, { step, isRace = false }) {
     const isSure = call.isFlushed === true && !isRace;
     if (call.kind in COVERS) {

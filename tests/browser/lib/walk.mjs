@@ -255,7 +255,9 @@ class Walk {
     await Promise.all(tabs.map((tab) => tab.ask('awaitMessages', marker, tabs.length - 1)));
   }
 
-  /** Starts loads in a step of their own. Returns a removal for each, which mostly covers it. */
+  /**
+   * Starts loads in a separate step. Returns a removal for each, which usually matches its entry.
+   */
   async #startLoadsToRemove(tab) {
     const loads = CACHES.map((at) => this.#draw(at, ['startLoad']));
     await this.#call(tab, loads);

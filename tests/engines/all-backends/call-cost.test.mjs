@@ -112,7 +112,7 @@ async function assertTimesOut({ client, get, advance }) {
 test('timeout: a call on a reused timer gets its whole time, and then fails', async (t) => {
   const clock = await withClock(t);
   clock.fakeTimers();
-  // Loaded now, the module takes the fake timers for real ones.
+  // The module is loaded after the fake timers are installed, so it treats them as real ones.
   const { EngineCalls } = await loadSource('cluster/engines/calls.ts');
   const calls = new EngineCalls('test', {}, () => {});
   const first = await calls.run(1000, async (signal) => signal);

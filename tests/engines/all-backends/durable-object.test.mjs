@@ -60,7 +60,7 @@ const concurrently = (count, work) =>
 test('checkDriver accepts the driver for a Durable Object', async () => {
   const { passed, skipped } = await get(0, '/check');
   assert.ok(passed.length >= 9, passed.join());
-  // Nothing can disconnect a stub.
+  // One check is skipped, because a Durable Object stub cannot be disconnected.
   assert.equal(skipped.length, 1);
 });
 

@@ -529,9 +529,12 @@ rule(
   ENGINES,
 );
 
-/** Resolves when waiting clients have made an attempt, and have read the notes of the key. */
+/**
+ * Resolves when the waiting clients have tried to get the lease, and have read the key's notes:
+ * short-lived entries that say how another client's load has ended.
+ */
 async function letOthersWait(others) {
-  // This is the longest pause between two attempts.
+  // Longer than the longest pause between two attempts, which is 375 ms.
   await letTimePass(400);
   for (const key of ['k', 'its note']) await letOthersAsk(others, key);
 }
@@ -546,7 +549,10 @@ function together(count, hasPaused) {
   };
 }
 
-/** Like `rule`, but on one backend at a time: the note of a load lasts only two seconds. */
+/**
+ * Like `rule`, but on one backend at a time. The entry that tells waiting clients how a load has
+ * ended (its note) lasts only two seconds.
+ */
 const ruleOfNotes = (sentence, check) => rule(sentence, check, BACKENDS, 1);
 
 ruleOfNotes('a load that stores nothing frees the clients that wait for it', async ({ caches }) => {
@@ -615,7 +621,10 @@ function watchingRenewals(renewed) {
   });
 }
 
-/** Starts a load, a refresh and a load of a key that is then deleted. Resolves with their check. */
+/**
+ * Starts three slow loads: of a missing key, a stale key and a key that is then deleted. Resolves
+ * with a function that checks their results.
+ */
 async function startSlowLoads(t, backend) {
   const place = await backend.place(t);
   const renewed = new Set();
@@ -648,7 +657,8 @@ async function startSlowLoads(t, backend) {
 }
 
 test('after a pause, a load gets its lease back if it may still be stored', async (t) => {
-  // Creating all clients in one turn could outlast the time limits of their handshakes.
+  // Create the clients one after another. Creating all of them in one turn of the event loop could
+  // make their handshakes time out.
   const checks = [];
   for (const backend of ENGINES) checks.push(await startSlowLoads(t, backend));
   // Blocks the process for longer than a lease lasts on the servers' clocks.

@@ -20,7 +20,7 @@ let skipped = 0;
 const realNow = performance.now.bind(performance);
 performance.now = () => realNow() + skipped;
 
-/** Each message appears once in a process. */
+/** Collects the warnings of all tests, because each is logged only once per process. */
 const warnings = [];
 const { warn } = console;
 console.warn = (message) => warnings.push(message);
@@ -30,7 +30,7 @@ const warningsOf = (text) => warnings.filter((message) => message.includes(text)
 function open(t, engine) {
   const cache = newCache({ engine, near: new TTLCache({ maxSize: 10 }), defaultTtl: '1h' });
   t.after(() => cache.close());
-  /** Resolves with whether a copy has answered. */
+  /** Reads a key, and resolves with whether that was a near-cache hit. */
   const read = async () => {
     const { nearHits } = cache.getStats();
     assert.equal(await cache.getOrSet('menu', () => 'tea', ONE), 'tea');
@@ -39,7 +39,7 @@ function open(t, engine) {
   return { cache, read };
 }
 
-/** Reads, with a second on the client's clock between the calls, and finds no copy. */
+/** Reads once per second of the client's clock, and asserts that no read is a near-cache hit. */
 async function readFor(seconds, read) {
   for (let count = 0; count < seconds; count++, skipped += 1000) assert.equal(await read(), false);
 }
@@ -123,7 +123,8 @@ test('a NATS user that may not create consumers is warned, also by a gateway', a
   const gateway = await startGateway(`nats://a:b@127.0.0.1:${server.port}/b`, { prefix: '' });
   t.after(() => gateway.end());
   const behind = open(t, redisEngine({ url: gateway.ws }));
-  // The gateway learns of it by a timeout, after about as long as its clients wait for a reply.
+  // The gateway detects the missing permission only by a timeout, which is about as long as the
+  // timeout of its clients.
   await behind.read();
   await until('it is logged', () => gateway.lines.some((line) => line.includes('no_changes')));
   await assert.rejects(behind.cache.connect(), /allow a consumer/);

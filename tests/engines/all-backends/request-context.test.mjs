@@ -1,4 +1,4 @@
-/** A client that connects during a request keeps none of its timers in that request. */
+/** A client that connects during a request leaves no timer that keeps the request in memory. */
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 

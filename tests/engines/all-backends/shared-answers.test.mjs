@@ -1,7 +1,7 @@
 /**
- * A random program gets the same answers, loader calls, events and statistics from a `TTLCache` and
- * from clients of every backend that take turns. Comments mark the differences, which
- * docs/distributed/overview.md and the doc comments list.
+ * A random program gets the same results, loader calls, events and statistics from a `TTLCache` as
+ * from clients of each backend, which alternate in making the calls. Comments that begin with
+ * "Difference" mark the exceptions, which docs/distributed/overview.md and the doc comments list.
  */
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
@@ -52,7 +52,7 @@ function draw(random, value) {
   };
 }
 
-/** Returns the loader of a call, which notes what it is given. */
+/** Returns the loader of a call, which logs its arguments. */
 function loaderOf({ outcome, tag, value, log }) {
   return ({ key, stale, background, setOptions, skip }) => {
     log.push(JSON.stringify(['loader', key, stale?.value, stale?.state, background]));
@@ -98,21 +98,22 @@ const CALLS = {
   getEntry: [4, getEntry],
   set: [2, (cache, { key, value, how }) => cache.set(key, value, how)],
   setMany: [1, (cache, { value, how }) => cache.setMany({ a: value, b: null }, how)],
-  // Difference: on nodes it never shortens a TTL.
+  // Difference: on nodes, `touch` never shortens a TTL.
   touch: [2, (cache, { key }) => cache.touch(key, '3h')],
-  // Difference: a wrapped function's result, which only `c` has, counts as it does for `delete`.
+  // Difference: `expire`, like `delete`, also returns true for the result of a wrapped function.
+  // Only the key `c` has one.
   expire: [9, async (cache, { key }) => (await cache.expire(key)) || key === 'c'],
   load: [12, (cache, call) => cache.getOrSetEntry(call.key, loaderOf(call), call.loadHow)],
   getOrSetMany: [4, getOrSetMany],
   withCache: [2, wrapped],
-  // Difference: it is true for stale and invalidated entries too.
+  // Difference: a distributed `delete` returns true for stale and invalidated entries too.
   delete: [1, async (cache, { key }) => (await cache.has(key)) <= (await cache.delete(key))],
-  // Difference: it counts tags, not entries.
+  // Difference: a distributed `invalidateTags` counts tags, not entries.
   invalidateTags: [2, async (cache, { tag }) => typeof (await cache.invalidateTags(tag))],
   clear: [1, async (cache, { path }) => path.length > 0 && cache.clear()],
 };
 
-/** Difference: only engines have conditions. */
+/** Difference: only engines support conditional writes. */
 const CONDITIONS = {
   ifAbsent: [2, (cache, { key, value, how }) => cache.set(key, value, { ...how, ifAbsent: true })],
   compareAndSet: [2, compareAndSet],
@@ -140,9 +141,9 @@ function drawUnlimited(random, at) {
 }
 
 async function listKeys(cache, { prefix }) {
-  // Each cache begins with a key of its own.
+  // Skip the key `first N`, which each cache has loaded during the set-up.
   const keys = (await keysOf(cache, { prefix })).filter((key) => !key.startsWith('first'));
-  // Difference: a long key is listed by its short name, which has its start.
+  // Difference: a long key is listed in its shortened form, so compare only its start.
   return Promise.all(keys.map(async (key) => [key.slice(0, 9), (await cache.getEntry(key)).value]));
 }
 

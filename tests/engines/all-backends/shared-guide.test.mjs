@@ -76,7 +76,7 @@ async function checkApp(t, backend) {
     assert.equal(await two("users.invalidateTags('users')"), 1);
   }
 
-  // `expire` and `delete` stand for the time that the guide lets pass.
+  // Where the guide waits for time to pass, the test calls `expire` or `delete` instead.
   assert.equal(await one("news.getOrSet('front', load)"), 'edition 1');
   await inAll('edition = 1');
   await two("news.expire('front')");

@@ -135,7 +135,8 @@ test('a token that does not allow the notes of loads fails no call', async (t) =
       waiting = other.getOrSet(key, () => 'next');
       await Promise.all([letOthersAsk([other], key), letTimePass(25)]);
     });
-    // It shares a frame with the note.
+    // This call is sent in the same frame as the forbidden write of the load's note (its message to
+    // waiting clients), and must still succeed.
     assert.equal(await cache.has('shop:none'), false);
     assert.equal(await waiting, 'next');
   }

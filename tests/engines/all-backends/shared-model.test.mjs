@@ -1,15 +1,16 @@
 /**
- * Two clients and one each of 0.11.0, 0.6.0, 0.3.0 and 0.2.0 make concurrent random calls, on lines
- * with random delays, while markers get lost. No call may return a value that a change or a load
- * with `fresh` had outdated before the call began; after `expire`, only as a stale one. On SQL,
- * today's clients take the places of the two oldest. On PostgreSQL, crowds of reads also share
+ * A randomized consistency test of `DistributedCache`. Two current clients and one each of 0.11.0,
+ * 0.6.0, 0.3.0 and 0.2.0 make concurrent calls over connections with random delays, while tag
+ * markers (the entries that hold the versions of tags) get lost. No call may return a value that a
+ * change or a load with `fresh` had outdated before the call began; after `expire`, only as a stale
+ * one. On SQL, current clients replace the two oldest. On PostgreSQL, bursts of reads also share
  * statements, and some of those reads time out.
  *
- * Older clients cannot read compact values. So in a second search, all but one client are today's,
- * and every other one has the option `compact`. The one of 0.11.0 still writes and deletes.
+ * Older clients cannot read compact values. So in a second test, all but one client are current,
+ * and every other one has the option `compact`. The client of 0.11.0 still writes and deletes.
  *
- * A seed fixes the calls. The order in which real sockets deliver them still varies.
- * `cargo xtask soak shared` runs many seeds.
+ * A seed fixes the calls. The order in which real sockets deliver them still varies. `cargo xtask
+ * soak shared` runs many seeds.
  */
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
@@ -223,7 +224,10 @@ class Call {
     if (value !== undefined) this.history.check(this.begun, this.name, value, 'get');
   }
 
-  /** Begins more reads than there are connections. An extra key shows the statement of each. */
+  /**
+   * Starts more reads than there are connections. Each read includes a unique extra key, which
+   * shows the SQL statement that has served it.
+   */
   async crowd() {
     const read = async (options) => {
       const begun = ++this.history.step;
@@ -252,7 +256,10 @@ class Call {
     return this.history.set([this.name, this.space, ...this.tags], write);
   }
 
-  /** The TTL grows, so that markers are extended. */
+  /**
+   * Each call sets a longer TTL, so that the entries with the tags' versions (markers) have to be
+   * extended too.
+   */
   touch() {
     return this.cache.touch(this.key, 60_000 + 200 * this.begun);
   }
@@ -324,7 +331,7 @@ async function work(world, client, random) {
   }
 }
 
-/** Returns a function that counts the statements whose reads have partly timed out. */
+/** Returns a function that counts the shared statements in which only some reads timed out. */
 function watchSharedReads(t) {
   const { mock } = t.mock.method(requireApp('pg').Client.prototype, 'query');
   return (timedOut) => {

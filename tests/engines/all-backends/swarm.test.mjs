@@ -1,6 +1,6 @@
 /**
  * The swarm test of `DistributedCache` on real servers. A seed fixes the calls, but not their
- * timing. With `ONLY_BACKEND`, by which sqlite.test.mjs names a client, it runs on SQLite instead.
+ * timing. If sqlite.test.mjs sets `ONLY_BACKEND` to a SQLite library, it runs on SQLite instead.
  */
 import process from 'node:process';
 import { test } from 'node:test';

@@ -202,7 +202,7 @@ test('a pending clear that takes longer than the timeout gets more time', async 
   const { sendCommand } = client;
   // On a busy machine a call gets extra time, in which the first attempt must not end either.
   const owed = deferred();
-  // As on a server with millions of other keys. A clear searches twice.
+  // Slow down `SCAN`, as on a server with millions of other keys. A clear scans twice.
   client.sendCommand = async function (words, options) {
     await (words[0] === 'SCAN' && Promise.all([owed.promise, letTimePass(HASTY.timeout * 0.6)]));
     return sendCommand.call(this, words, options);

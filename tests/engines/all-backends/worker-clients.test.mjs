@@ -31,7 +31,10 @@ const [{ code: recipe }] = await unrunExamples(PLACE);
 const COMPATIBILITY_DATE = '2026-07-01';
 const CROWD = 4;
 
-/** The loader asks the test, and each request tells the test when its client is closed. */
+/**
+ * The worker's files. Its loader fetches the value from the test, and each request notifies the
+ * test when its client is closed.
+ */
 const FILES = {
   'tides.js': `
     import { env } from 'cloudflare:workers';

@@ -42,11 +42,11 @@ function open(t, { url = gateway.ws, prefix, token, WebSocket: opener, ...option
 }
 
 test('twenty thousand calls at once are answered', async (t) => {
-  // The last call waits for all others, so a timeout would bound the speed of the machine.
+  // The last call waits for all others, so any timeout could fail the test on a slow machine.
   const cache = open(t, { timeout: ENDLESS_TIMEOUT_MS });
   const keys = Array.from({ length: 1000 }, (_, at) => `burst${at}`);
   await Promise.all(keys.map((key) => cache.set(key, key)));
-  // Use distinct keys, since reads of one key in the same turn are merged into one call.
+  // Use distinct keys, since reads of one key in the same event loop turn are merged into one.
   const reads = Array.from({ length: 20_000 }, (_, at) => cache.get(`burst${at}`));
   let answered = 0;
   const all = Promise.all(reads.map((read) => read.finally(() => answered++)));

@@ -95,7 +95,8 @@ test('a write that NATS keeps refusing as a conflict or for room is retried with
   };
   const conflicts = /(MSG \S+ \d+ )\d+\r\n[^\r]*wrong last sequence[^\r]*\r\n/g;
   const proxy = await TcpProxy.forTest(t, nats.servers[0].port);
-  // The server refuses a write with a wrong condition, and the proxy gives the reason.
+  // The proxy corrupts each write's condition so that NATS rejects it, and then replaces the error
+  // in the reply with `error`.
   proxy.up.rewrite = (text) => (error ? text.replace(/(Subject-Sequence: )\d/g, '$19') : text);
   proxy.down.rewrite = (text) => (error ? text.replace(conflicts, refuse) : text);
   const native = await gateway(t, `nats://127.0.0.1:${proxy.port}/paced?max_bytes=1000000`);

@@ -46,7 +46,7 @@ async function startFirst(t, settings) {
   return first;
 }
 
-/** Resolves with the lines of a process that would wait for half an hour. */
+/** Runs a second process with a `maxLoadTime` of 30 minutes, and resolves with its output. */
 async function runSecond(t, place) {
   const second = start(t, { ...place, name: 'second', maxLoadTime: '30m', loadMs: 0 });
   await until('the second process has ended', () => second.child.exitCode !== null);
@@ -80,7 +80,7 @@ export function testLongLoads() {
       assert.deepEqual([first.lines, first.child.exitCode], [['loading'], null]);
     });
 
-    // It takes too long for CI, and a machine that stops for two seconds ends the lease.
+    // Only in long runs: it is too slow for CI, and a stall of two seconds would end the lease.
     for (const seconds of longer([], [90])) {
       test(`${name}: two processes make one call of ${seconds} s`, async (t) => {
         const place = await makePlace(t);

@@ -17,7 +17,7 @@ function sendJson(response, body, status = 200) {
   response.writeHead(status, { 'content-type': 'application/json' }).end(JSON.stringify(body));
 }
 
-/** The server, and what it was asked. */
+/** The mock server, which records its requests. */
 export class ModelServer {
   #server = http.createServer({ keepAliveTimeout: 0 }, (request, response) =>
     this.#answer(request, response),
@@ -79,7 +79,7 @@ export class ModelServer {
     const reason = prompt === 'cut off' ? 'length' : 'stop';
     const chunks = prompt === 'empty' ? [''] : CHUNKS;
     if (!stream) {
-      // The value of a schema's field is its position.
+      // With a JSON schema, answer with an object that maps each field to its index in the schema.
       const fields = Object.keys(format?.json_schema.schema.properties ?? {});
       const object = Object.fromEntries(fields.map((name, at) => [name, at]));
       const content = format ? JSON.stringify(object) : chunks.join('');

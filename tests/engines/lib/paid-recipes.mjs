@@ -28,7 +28,7 @@ after(() => {
   rmSync(folders, { recursive: true, force: true });
 });
 
-// One for all tests, because the AI SDK reads its base URL when it is imported.
+// All tests share one server, because the AI SDK reads its base URL when it is imported.
 const server = await ModelServer.start();
 after(() => server.close());
 Object.assign(process.env, {

@@ -42,7 +42,10 @@ const IDLE_MS = 1300;
  */
 const PROBING_MS = 30_000;
 
-/** `create` gets the pause after the n-th failed attempt, which is `undefined` to give up. */
+/**
+ * The client libraries. `create` takes a function that returns the delay after the nth failed
+ * attempt to connect, or `undefined` to give up.
+ */
 const LIBRARIES = {
   async 'node-redis'() {
     const template = (await import('redis')).createClient();
@@ -262,14 +265,14 @@ class Model {
 
   async recover() {
     if (this.isUp) return false;
-    // An attempt that has met the outage must not fail after it.
+    // Let attempts to connect that began during the outage fail before Redis comes back.
     while (this.givesUp && !this.shared.isStopped) await this.#untilSettled();
     this.isUp = true;
     this.shared.runsMax = Infinity;
     this.redis.line.mend();
     for (const outcomes of await Promise.all(this.waiting.splice(0))) {
-      // node-redis may send its queue with the greeting of a retry, and so lose it by chance.
-      // That happens without a cache too, so the two clients cannot be compared.
+      // On a retry, node-redis may send its queued commands with the handshake, and so lose them by
+      // chance. That happens without a cache too, so the two clients cannot be compared.
       if (!/ECONNRESET|EPIPE|Socket closed/.test(outcomes[1])) this.#compare(outcomes);
     }
     if (!this.givesUp) await this.#untilSettled();
@@ -295,7 +298,7 @@ class Model {
     const { connections } = this.shared;
     await until('the cache has reset the connection', async () => {
       if (!this.shared.isReady || this.shared.connections > connections) return true;
-      // It leaves no pending delete, which would connect the client by itself.
+      // With `'fail'`, the write leaves no pending delete, which would reconnect the client.
       await outcomeOf(() => this.cache.set('k', 1, { whenUnavailable: 'fail' }));
       await letTimePass(RETRY_MS);
     });

@@ -23,7 +23,10 @@ async function postgres() {
 const cache = new DistributedCache({ engine: await (path ? sqlite() : postgres()), timeout });
 
 const TASKS = {
-  /** Starts when its input ends, together with the others. Loads three keys, and counts to two. */
+  /**
+   * Waits until stdin ends, so that all processes start together. Then loads three keys, and
+   * increments a shared counter twice.
+   */
   async crowd() {
     console.log('ready');
     await once(process.stdin.resume(), 'end');

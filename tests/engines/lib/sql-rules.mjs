@@ -278,7 +278,7 @@ function testBursts(newPlace) {
   test('a hit overtakes a burst of writes, all of which are stored', async (t) => {
     const { engine, inOrder } = await newPlace(t);
     await cacheOn(t, engine()).set('hot', 1);
-    // With several connections, the others could store everything while that of the hit opens.
+    // Use one connection. With several, all writes could finish while the read's is still opening.
     const cache = cacheOn(t, engine(inOrder));
     let stored = 0;
     const writes = range(300).map((at) => cache.set(`k${at}`, at).then(() => stored++));

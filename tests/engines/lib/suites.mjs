@@ -1,4 +1,4 @@
-/** The files whose tests all come from backends.mjs, as paths from tests/engines/sql. */
+/** The test files that run only on the backends of backends.mjs, relative to tests/engines/sql. */
 export const SUITES = ['guarantees', 'shared-answers', 'shared-model', 'request-context'].map(
   (name) => `../all-backends/${name}.test.mjs`,
 );

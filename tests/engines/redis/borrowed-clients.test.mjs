@@ -54,7 +54,7 @@ const nodeRedis =
     return client.on('error', () => undefined).connect();
   };
 
-/** Each resolves with a connected client; with `isPlain` one that sends no greeting. */
+/** Each resolves with a connected client. With `isPlain`, it sends no handshake commands. */
 const CLIENTS = {
   ioredis: ioredis(IoRedis),
   'the oldest ioredis': ioredis(OldestIoRedis),
@@ -206,7 +206,7 @@ describe("a program's work ends the same with and without a cache", { concurrenc
 
 test('further engines on a client add no listeners to it, and close one by one', async (t) => {
   for (const [name, connect] of Object.entries(CLIENTS)) {
-    // This server forbids the `INFO` with which old clients greet it.
+    // This server forbids `INFO`, which old clients send when they connect.
     const client = await connect(t, redis.port, { isPlain: true });
     const listeners = () => client.eventNames().map((one) => [one, client.listenerCount(one)]);
     const first = open(t, { engine: redisEngine({ client, prefix: 'first:' }) });
@@ -283,7 +283,7 @@ for (const [name, connect] of Object.entries(CLIENTS)) {
       await refused;
     }
     assert.equal(await cache.getOrSet('k', () => 1, { whenUnavailable: 'load' }), 1);
-    // The client's connection, and two of the check.
+    // The client's own connection, and two that the check for twemproxy has opened.
     assert.equal(line.connections.length, 3);
     assert.equal(warn.mock.calls.filter((call) => /twemproxy/.test(call.arguments[0])).length, 1);
   });

@@ -33,7 +33,7 @@ const Interval = requireApp('postgres-interval');
 await unpack(path.join(project, 'node_modules/tidecache'));
 const PARTS = ['Connect', 'Read and write', 'Check health', 'Shut down'];
 const parts = await Promise.all(PARTS.map((part) => unrunExamples(`distributed/redis.md#${part}`)));
-// The first read, which follows the connection, is no part of the application.
+// Leave out the guide's second example, a first read, which is not part of the application.
 const guide = parts
   .flat()
   .toSpliced(1, 1)

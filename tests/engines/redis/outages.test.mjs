@@ -1,4 +1,7 @@
-/** The short form of `cargo xtask soak outages`, which waits for events and measures nothing. */
+/**
+ * A sample shop keeps working through outages of its cache server. This is the short form of `cargo
+ * xtask soak outages`: it waits for events, and measures no times.
+ */
 import assert from 'node:assert/strict';
 import path from 'node:path';
 import { after, test } from 'node:test';

@@ -21,7 +21,7 @@ import { prolongTimers } from '../lib/limits.mjs';
 const host = '127.0.0.1';
 /** How long `close` waits for pending deletes. */
 const DELIVERY_MS = 5000;
-/** The limit of a probe on a new connection. A call waits twice as long for it. */
+/** The timeout of a probe on a new connection. A call waits twice as long for the probe. */
 const PROBE_MS = 4000;
 /** Long enough for the cache to try twice more to connect. */
 const OUTAGE_MS = 2500;
@@ -94,7 +94,10 @@ async function startSentinel(t) {
   return line;
 }
 
-/** Each resolves with a client that stops retrying, its proxy, and the part of it that stops. */
+/**
+ * Each resolves with a `client` that stops retrying, and its proxy `line`. If only an inner client
+ * stops, that is `part`.
+ */
 const KINDS = {
   async 'a Cluster of ioredis'(t) {
     const { line, addresses } = await startCluster(t);
@@ -126,7 +129,7 @@ const KINDS = {
     });
     return { line, client };
   },
-  // It gives up only before its first connection.
+  // This client gives up only before its first connection.
   async 'Sentinel of node-redis'(t) {
     const line = await startSentinel(t);
     const sentinelRootNodes = [{ host, port: line.port }];
@@ -344,7 +347,7 @@ for (const [name, create] of Object.entries(CLIENTS)) {
 
   test(`${name}: a spy stays a spy, and its call closes a client that has given up`, async (t) => {
     const line = await TcpProxy.forTest(t, redis.port);
-    // With an option, a client of node-redis is a view of the object that has its state.
+    // With an option, node-redis returns a wrapper around the object that holds the client's state.
     const client = create(line.port, undefined, { name: 'app' });
     t.mock.method(client, 'disconnect');
     t.mock.method(client, 'quit');

@@ -1,4 +1,4 @@
-/** The `keyPrefix` of node-redis, where it is neither applied nor refused. No client connects. */
+/** The warning for a `keyPrefix` of node-redis that the cache ignores. No client connects. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 

@@ -28,7 +28,7 @@ after(() => servers.stop());
 function open(t, options, library = 'node-redis') {
   const { client, end } = LIBRARIES[library].single(servers.port);
   function Cache(own) {
-    // No failure may pass for a miss.
+    // Use `'fail'`, so that a failure cannot be mistaken for a miss.
     return newCache({ ...own, whenUnavailable: 'fail', ...options });
   }
   const engine = (own) => redisEngine({ ...own, prefix: `${t.name}:${own.prefix}` });
@@ -70,7 +70,7 @@ for (const library of ['node-redis', 'ioredis']) {
     for (const [row] of given) row.image.fill(255);
     await Promise.all(writes);
     const readAll = () => Promise.all(keys.map((at) => cache.get(`${at}`)));
-    // Calls for one key in one turn share a reply.
+    // Concurrent reads of one key share a reply.
     const [kept, changed] = await Promise.all([readAll(), readAll()]);
     for (const [{ image, samples }] of changed) {
       new Uint8Array(image.buffer).fill(255);

@@ -73,7 +73,7 @@ class Draw {
   version(wall) {
     const { random } = this;
     if (this.#recent.length > 0 && random.happens(0.4)) return random.pick(this.#recent);
-    // However late its command arrives, the second of these is too far ahead.
+    // Timestamps beyond the allowed clock drift. The second stays so, however late it arrives.
     const tooFar = [DRIFT_MS + random.below(30), ENDLESS_TIMEOUT_MS];
     const ahead = random.happens(0.05) ? random.pick(tooFar) : random.below(DRIFT_MS / 2);
     const ms = wall + (random.happens(0.5) ? ahead : -random.below(40));
@@ -133,7 +133,10 @@ function twin(startMs, maxEntries = 4096) {
   return (wall, frame) => Buffer.from(core.receive(connection, wall, frame));
 }
 
-/** Returns the server's time and its initial floor from the reply to `TC.HELLO`. */
+/**
+ * Parses the reply to `TC.HELLO`: the server's time, and its initial floor (the highest version
+ * that it may have forgotten).
+ */
 const told = (bytes) => {
   const [, , , wall, , , , floor] = replies(bytes)[0];
   return { wall: Number(wall), floor: Number(floor) };

@@ -17,7 +17,7 @@ test('getOrSet ends with its value or a timeout, wherever a pause outlasts that'
   const now = performance.now.bind(performance);
   let pausedMs = 0;
   let readingsLeft = Infinity;
-  // The pause is a jump of the clock at one of its readings.
+  // Simulate the pause: the clock jumps ahead at the nth call of `performance.now()`.
   performance.now = () => {
     if (readingsLeft-- === 0) pausedMs += LONG_TIMEOUT_MS + 1;
     return now() + pausedMs;

@@ -126,7 +126,8 @@ test('reconnect keeps the connection that node-redis is asking its sentinels for
   t.after(() => Promise.all([line.close(), server.stop(), sentinel.stop()]));
   const [master] = await sentinelLink(client).masters();
 
-  // A check for silence makes both its calls before the sentinel has answered.
+  // Call `onData` and `reconnect`, as the check for an unresponsive connection does, before the
+  // sentinel has answered.
   const connecting = client.connect();
   master.onData(() => undefined);
   await Promise.all([master.reconnect(), connecting]);

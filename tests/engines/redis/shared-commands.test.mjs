@@ -65,7 +65,7 @@ async function joinLoad(cache) {
   return joined;
 }
 
-/** The calls of a program without envelopes, each with the number of reads that it has gained. */
+/** Calls without tags or stale windows, each with how many more reads it sends than in 0.2.0. */
 const PLAIN = [
   [0, (cache) => cache.set('text', 'ä', '1h')],
   [0, (cache) => cache.setMany({ map: new Map([[1, 2n]]), bytes: Uint8Array.of(255, 1), x: 0 })],
@@ -93,7 +93,8 @@ async function runPlain(t, api) {
   await client.flushall();
   for (const [, call] of PLAIN) calls.push(await sent(call));
   for (const key of await client.keysBuffer('*')) {
-    // A slow machine leaves notes of loads that stored nothing.
+    // Skip the entries that tell waiting clients that a load stored nothing. Only a slow machine
+    // leaves them.
     if (key.includes('\uFFFFtidecache:e')) continue;
     // The header has a random version.
     const bytes = (await client.getBuffer(key)).fill(0, 4, 20);

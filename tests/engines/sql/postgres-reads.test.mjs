@@ -17,7 +17,10 @@ const RELEASED = (await loadReleased('0.7.0', 'postgres')).postgresEngine;
 const keysOf = (count, prefix = 'k') => Array.from({ length: count }, (_, at) => prefix + at);
 const hang = () => new Promise(() => {});
 
-/** Resolves with a cache at a distance, the keys of each of its reads, and a client nearby. */
+/**
+ * Resolves with a cache that has a network delay of `oneWayMs()`, the keys of each of its reads,
+ * and a second client without a delay.
+ */
 async function setUp(oneWayMs, options, engineOf = postgresEngine) {
   const rows = new Map();
   const pool = new MapPool(rows, oneWayMs);
@@ -209,7 +212,7 @@ for (const maxConnections of [1, 10]) {
     forSeeds(longer(1, 50), (random) => inVirtualTime(() => readAtRandom(random, engineOf))));
 }
 
-/** Each replaces a text of shared-reads.ts. */
+/** Bugs to inject into shared-reads.ts, each as [correct code, wrong code]. */
 const MISTAKES = {
   'reads join a statement that was sent': [
     'this.#close(keys);',

@@ -335,7 +335,8 @@ test('a locked table fails no load, and no sessions pile up behind it', async (t
   });
   assert.equal(await cache.getOrSet('k', () => 1, { whenUnavailable: 'load' }), 1);
   assert.ok(removed > 0);
-  // A probe that stalls is dropped too, but its session ends by itself. One that piles up does not.
+  // The connection of a stalled probe is dropped too, but its session ends by itself. Sessions that
+  // pile up behind the lock would not end.
   await until('at most eight sessions are left', async () => (await sessions(table)) <= 8);
   await release();
   assert.equal(await cache.set('new', 1, PATIENT), true);
@@ -378,7 +379,7 @@ test('a write that times out behind a lock does not undo its pending delete', as
   const cache = cacheOn(t, engine(), HASTY);
   const other = cacheOn(t, engine());
   await Promise.all([cache.has('k', PATIENT), other.has('k')]);
-  // The write waits for this row, which a delete does not see.
+  // An uncommitted insert blocks the write, but not a delete, which cannot see the row.
   const release = await hold(`INSERT INTO ${table} VALUES ('k', 'v', 0, 0, 'x')`);
   assert.equal(await cache.set('k', 'late'), false);
   await letTimePass(400);

@@ -25,7 +25,7 @@ for (const file of ['sqlite/files.mjs', ...longer([], ['sqlite/outages.mjs'])]) 
 }
 
 const ALL_SUITES = [...SUITES, '../all-backends/swarm.test.mjs'];
-/** In CI, PostgreSQL stands for SQL in the random programs. */
+/** CI runs the randomized suites on PostgreSQL only, and skips them on SQLite. */
 const WITHOUT_SEARCHES = ALL_SUITES.filter((file) => !/shared-|swarm/.test(file));
 
 for (const client of longer(['node:sqlite'], Object.keys(OPENERS))) {

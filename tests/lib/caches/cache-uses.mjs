@@ -121,7 +121,7 @@ function removals(size) {
   };
 }
 
-/** Returns `count` popular and rare ids for a cache of `size` entries. */
+/** Returns `count` Zipf-distributed ids for a cache of `size` entries. */
 export const idsFor = (size, count) =>
   Uint32Array.from({ length: count }, zipf(20 * size, 0.8, seeded(1)));
 

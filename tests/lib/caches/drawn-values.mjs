@@ -51,7 +51,7 @@ const UNUSUAL = [
   Object.defineProperty({}, 'a', { enumerable: true, get: () => JSON.parse('') }),
 ];
 
-/** Each primitive and each unusual value, since chance draws only some of them. */
+/** All primitive and unusual values, for exhaustive tests, since random draws miss some. */
 export const ITEMS = [...PRIMITIVES, ...UNUSUAL];
 
 /** Returns an array, and whether it needs {@link BOX_TYPES}. */

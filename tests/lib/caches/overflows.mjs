@@ -50,9 +50,9 @@ export function nearTheEnd(work) {
 }
 
 /**
- * Gives a call more and more stack until it ends: at first and at last in steps of `stride` words.
- * `prepare` returns the call as `work`, and `audit`, which returns what is wrong after an overflow.
- * Returns those findings.
+ * Repeats a call with more and more free stack until it returns. The first and the last `FINE_ROOM`
+ * words are tried in steps of `stride` words. `prepare` returns the call as `work`, and `audit`,
+ * which returns what is wrong after an overflow. Returns those findings.
  */
 export function sweep(prepare, stride) {
   // V8 needs 40 kB of stack to compile a function.
@@ -135,7 +135,7 @@ export function sweepModule(name, module, { stride, rounds = 0 }) {
   }
   const sumOfHeap = () => checksum(new Int32Array(wasm.memory.buffer, STACK_BYTES));
   return EXPORTS[name].flatMap((callOf) => {
-    // A call that has ended cannot be repeated, but one that has written nothing can.
+    // Reuse a prepared call if it has overflowed without writing. A finished one cannot be reused.
     let next;
     const prepare = () => {
       const [call, before] = next ?? [callOf(wasm), sumOfHeap()];

@@ -33,7 +33,10 @@ async function buildChecker() {
 /** The Rust test binary that checks histories: `TIDECACHE_HISTORY`, or else built here. */
 const checker = process.env.TIDECACHE_HISTORY ?? (await buildChecker());
 
-/** After this many operations, most clients have the 20 replies per node that hedging needs. */
+/**
+ * After this many operations, most clients have the 20 latency samples per node that hedged reads
+ * need.
+ */
 export const HEDGING_CALLS = 50;
 
 /**

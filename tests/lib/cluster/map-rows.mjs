@@ -1,4 +1,6 @@
-/** Rows in a `Map` that the drivers of several clients share, for tests in virtual time. */
+/**
+ * An in-memory backend for `customEngine` that several clients share, for tests in virtual time.
+ */
 export class MapRows {
   #rows = new Map();
   #versions = 0;

@@ -30,7 +30,7 @@ export class Network {
     for (const deliver of this.#held.splice(0)) deliver();
   }
 
-  /** Loses what was held back, and gives the client new links. */
+  /** Drops the frames that were held back, and gives the client new connections. */
   async reconnect() {
     this.#blocked.clear();
     this.#held = [];

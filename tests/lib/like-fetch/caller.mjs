@@ -104,7 +104,7 @@ export class Call {
     this.#plan = plan;
   }
 
-  /** Lets the cache store what the plan's history says. */
+  /** Fills the cache with earlier requests, as the plan's `history` specifies. */
   async prepare() {
     const { send, settled } = this.#way;
     const visits = { none: 0, refreshed: 2 }[this.#plan.history] ?? 1;
@@ -145,7 +145,7 @@ export class Call {
     return this.seen;
   }
 
-  /** This is a function of its own, so that the response can be collected afterwards. */
+  /** Makes the call. It is a separate method, so that the response can be garbage-collected. */
   async #talk(before) {
     const { abort, reply, read, isLate } = this.#plan;
     if (abort === 'before') this.#abort();

@@ -55,7 +55,7 @@ export function differences(plan, theirs, ours) {
     if (isSame || Object.values(ACCEPTED).some((accepts) => accepts(difference))) return [];
     return [`${name}: ${difference.bare} without the cache, ${difference.cached} with it`];
   });
-  // Equal answers alone would also be right if nothing were stored.
+  // Also check `Cache-Status`, because a cache that stores nothing would give equal responses too.
   const status = ours['got cache-status'];
   const saysFromCache = /;hit|fwd=stale;fwd-status=304/.test(status);
   if (ours.status !== undefined && isFromCache(plan) !== saysFromCache) {

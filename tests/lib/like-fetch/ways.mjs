@@ -1,7 +1,7 @@
 /**
- * What is compared. Each function takes the folder of the package and the origin's URL, and
- * resolves with the `kind` of its plans and with `pair(plan)`, which returns the bare and the
- * cached way.
+ * The pairs of an uncached and a cached client to compare. Each function takes the folder of the
+ * package and the origin's URL. It resolves with the `kind` of its plans and with `pair(plan)`,
+ * which returns the two clients.
  */
 import { once } from 'node:events';
 import { createRequire } from 'node:module';

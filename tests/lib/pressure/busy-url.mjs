@@ -7,13 +7,13 @@ import assert from 'node:assert/strict';
 
 import { elapse } from '../time/virtual-time.mjs';
 
-/** The origin needs this long for a head, and then for a body. */
+/** How long the origin takes to send the response headers, and then the body. */
 const HEAD_MS = 190;
 const BODY_MS = 70;
 const INTERVAL_MS = 50;
 const FIRST_CALLS = 12;
 const JUDGED_CALLS = 40;
-/** A changing URL has a new edition after this time. */
+/** The content of a changing URL changes at this interval. */
 const EDITION_MS = 930;
 
 /** The size of the body of the kind `too large`. The caches of the tests hold less. */
@@ -59,7 +59,7 @@ export const KINDS = {
 };
 
 /**
- * Sends the traffic, and resolves with the counts of the judged calls.
+ * Sends the traffic, and resolves with counts for the calls after the first `FIRST_CALLS`.
  *
  * `open(origin)` resolves with `get({ headers, cache })`, which resolves with `{ status, body }`.
  * `origin(headers)` resolves with `{ status, fields, body }`, whose body is a stream or `null`.

@@ -1,6 +1,7 @@
 /**
  * Virtual time in fixed steps, for a whole process. A simulation has tens of thousands of timers,
- * which `../time/virtual-time.mjs` would fire one by one, each after several idle turns.
+ * which `../time/virtual-time.mjs` would fire one by one, each after several idle turns of the
+ * event loop.
  */
 import { setImmediate as turn } from 'node:timers/promises';
 
@@ -30,7 +31,7 @@ export class SteppedClock {
     performance.now = () => 1000 + this.now;
   }
 
-  /** Lets the process finish what it can do without time, and then fires the next step's timers. */
+  /** Lets pending microtasks run, then advances the clock by one step and fires its timers. */
   async step() {
     await turn();
     this.now += this.#stepMs;

@@ -8,13 +8,16 @@ import { SteppedClock } from './clock.mjs';
 const KEYS = 1000;
 const QUERY_MS = 50;
 const WARM_MS = 3000;
-/** The last ten seconds of the minute after the invalidation are judged. */
+/** The results count only the last ten seconds of the minute after the invalidation. */
 const JUDGED_FROM_MS = 50_000;
 const END_MS = 60_000;
 
 const TAGGED = { ttl: '1h', tags: ['users'] };
 
-/** Each has the part of a cache that requests use, their options, and the invalidation. */
+/**
+ * Ways to invalidate all entries. Each has the cache or namespace that requests use (`partOf`),
+ * their options (`storing`), and the call that invalidates.
+ */
 export const INVALIDATIONS = {
   invalidateTags: {
     partOf: (cache) => cache,

@@ -22,9 +22,9 @@ const ENTRIES = ['tidecache', 'persist, channel', 'http', 'cluster'];
 const RUNTIMES = ['Node', 'Deno', 'Bun', 'Chromium', 'Firefox', WEBKIT, 'workerd', 'miniflare'];
 
 /**
- * Returns a function that registers one row: `{ runtime, version, by }` and the test behind it,
- * which has the `name` if one is given. A row that `isRepeat`, of another with a different tool,
- * runs only in `cargo xtask soak seeds` and with `BLESS`.
+ * Returns a function that registers one row, `{ runtime, version, by }`, and its test, whose title
+ * is `name` if that is set. A row with `isRepeat` repeats another with a different tool, and runs
+ * only in `cargo xtask soak seeds` and with `BLESS`.
  */
 export function matrix(suite) {
   const rows = [];
@@ -69,7 +69,7 @@ export function checkData(name, columns, rows) {
   );
 }
 
-/** Compares what `textOf` returns with the text between the markers of `block` in the page. */
+/** Compares the result of `textOf` with the page's text between the HTML comments for `block`. */
 export function checkBlock(block, textOf) {
   const place = new RegExp(
     `(?<=<!-- ${block}: written by the tests -->)[^]*(?=<!-- /${block} -->)`,

@@ -15,7 +15,7 @@ export class ManagedRedis {
     const managed = new ManagedRedis();
     managed.#all = await Promise.all([0, 1].map(() => RedisServers.start(PROGRAMS.redis, more)));
     managed.servers = managed.#all.map(({ servers }) => servers[0]);
-    // Clients may outlive it.
+    // Reserve the port, because clients may outlive the proxy and keep connecting to it.
     const [port] = await reservePorts(1);
     managed.#line = await TcpProxy.start(managed.servers[0].port, port);
     await managed.#replicate();

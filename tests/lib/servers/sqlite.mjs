@@ -6,7 +6,7 @@ import process from 'node:process';
 
 import { requireApp } from './postgres.mjs';
 
-/** The option `open` of each client. */
+/** For each SQLite library, the value of the `open` option of `sqliteEngine`. */
 export const OPENERS = {
   'node:sqlite': undefined,
   'better-sqlite3': (file) => new (requireApp('better-sqlite3'))(file),

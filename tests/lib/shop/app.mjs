@@ -16,7 +16,7 @@ const { cachesRoutes = true } = parameters;
 const importFrom = (place, file) => import(pathToFileURL(path.join(place, file)).href);
 
 const HOST = '127.0.0.1';
-/** Longer than any drill, so that a lost removal shows. */
+/** Longer than any test run, so that expiry cannot hide a lost delete. */
 const TTL = '1h';
 const COPIES_MAX = 10_000;
 
@@ -51,7 +51,7 @@ async function openClient() {
     const { createClient } = await import('redis');
     return createClient({ url: `redis://${HOST}:${redisPort}` });
   }
-  // Beside BentoCache, all use the version that it accepts.
+  // In a comparison with BentoCache, all caches use the ioredis version that it accepts.
   const { Redis } = await (peers ? importFrom(peers, 'index.mjs') : import('ioredis'));
   return new Redis(redisPort, HOST).on('error', () => {});
 }
@@ -124,7 +124,7 @@ app.get('/shelves/:id', async ({ params: { id } }, response) => {
   response.json(await cache.load(`shelf:${id}`, rowsWith(products.shelf, id), [`shelf:${id}`]));
 });
 
-// The others have no cache for routes. In the benchmark ours has none either, to do the same work.
+// The competitors have no route cache. The benchmark leaves ours out too, for equal work.
 const cachedRoute = cache.route?.(({ params: { id } }) => [`shelf:${id}`]) ?? [];
 app.get('/pages/:id', cachedRoute, async ({ params: { id } }, response) => {
   const load = cache.loadForPage ?? cache.load;
@@ -155,6 +155,6 @@ app.get('/counts', (_, response) => {
 });
 
 const server = app.listen(0, HOST, () => process.send(server.address().port));
-// A connection that the server ends when the next request is on its way would be a failure.
+// Never close idle connections, since a request that is already on its way would fail.
 server.keepAliveTimeout = 0;
 process.on('disconnect', () => process.exit());

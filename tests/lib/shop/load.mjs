@@ -9,7 +9,7 @@ export const REQUESTS_PER_SECOND = 400;
 const CALM_MS = 3_000;
 const AWAY_MS = 3_000;
 const AFTER_MS = 3_000;
-/** How long a write may take to show, and a client that is connected again to recover. */
+/** The time allowed for a write to become visible, and for a reconnected client to recover. */
 export const GRACE_MS = 1_000;
 /** How many requests of a warm-up run concurrently. */
 const WARM_TASKS = 4;
@@ -59,7 +59,7 @@ async function cpuUsOf(pids) {
 const growth = (before, after) =>
   [...after].reduce((sum, [pid, us]) => sum + Math.max(0, us - (before.get(pid) ?? 0)), 0);
 
-/** Measures the time in which `outage` begins and ends; without one, a time in which all is well. */
+/** Measures the shop under load while `outage` begins and ends, or without any outage. */
 export async function measurePhase(shop, postgres, outage) {
   const serversUs = () => cpuUsOf([postgres.child.pid, shop.redis.child.pid]);
   const [before, serversBefore] = [await shop.counts(), await serversUs()];

@@ -45,7 +45,7 @@ export class Shop {
   /** The requests that have ended: `{ dueAt, endedAt, rows }`, or with `error` for `rows`. */
   answers = [];
   #agent = new http.Agent({ keepAlive: true, maxSockets: 256 });
-  /** Has open connections, on which no request of a visitor waits. */
+  /** A separate agent for the test's own requests, so that they never queue behind visitors. */
   #control = new http.Agent({ keepAlive: true });
   #apps = [];
   #sent = 0;

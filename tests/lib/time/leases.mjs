@@ -1,6 +1,7 @@
 /**
- * A lease and the note of a load last two seconds on a server's clock, so a pause can end them. A
- * test on real servers accepts what follows from that only if it has measured the time or the
+ * Helpers for tests that depend on leases. A lease lasts two seconds on a server's clock, and so
+ * does a note, the entry that tells waiting clients how a load has ended. A pause can therefore end
+ * both. A test on real servers accepts the consequences only if it has measured the time or the
  * pause. tests/js has the exact rules, in virtual time.
  */
 import assert from 'node:assert/strict';
@@ -10,10 +11,10 @@ import { letTimePass, LONG_TIMEOUT_MS } from '../wait.mjs';
 const LEASE_MS = 2000;
 /** A little less than a lease, since clocks round. */
 const LEASE_MIN_MS = LEASE_MS - 100;
-/** Pauses up to this cannot keep a client from renewing a lease, or from reading a note. */
+/** A pause of up to this length cannot make a client lose its lease, or miss how a load ended. */
 const HARMLESS_PAUSE_MS = LEASE_MS / 4;
 
-/** For a test of a short load. Create it before the call that takes the lease. */
+/** Tracks whether a short load's lease may have expired. Create it before the loading call. */
 export class LeaseTimer {
   #start = performance.now();
   #loads = 0;
@@ -60,7 +61,10 @@ export async function watchingPauses(ask, work) {
   return (await Promise.all([working, watch()]))[0];
 }
 
-/** Makes the leases and notes that an ioredis client writes outlast any pause. */
+/**
+ * Extends the TTL of an ioredis client's leases and notes (entries that report how a load has
+ * ended), so that they outlast any pause.
+ */
 export function lengthenLeases(client) {
   const send = client.sendCommand.bind(client);
   const lengthened = (word) => (word === `${LEASE_MS}` ? `${10 * LONG_TIMEOUT_MS}` : word);

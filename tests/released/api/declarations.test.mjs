@@ -1,8 +1,9 @@
 /**
- * Today's package against each released one: nothing may go or become narrower.
- * The last release offers all that the earlier ones did, so CI takes only the first and the last.
+ * Compares the current type declarations with those of the releases: nothing may be removed or
+ * narrowed. The last release offers all that the earlier ones did, so CI checks only the first and
+ * the last.
  *
- * What is new is listed in added.txt, which `BLESS=1` writes; it holds that until it is released.
+ * added.txt lists the additions until they are released. `BLESS=1` writes it.
  */
 import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';

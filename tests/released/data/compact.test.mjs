@@ -18,7 +18,7 @@ const ROWS = [1, 2].map((id) => ({ id, seen: new Date(id) }));
 
 const server = await RedisServers.start(PROGRAMS.redis);
 const { client, end } = LIBRARIES.ioredis.single(server.port);
-// Each cache listens to this client.
+// Each cache adds listeners to this client, so turn off Node's warning about too many.
 client.setMaxListeners(0);
 after(() => {
   end();

@@ -13,7 +13,7 @@ const released = await loadReleased(RELEASE, 'index');
 const tested = await loadTested('index');
 const { defaultKey } = await loadSource('local/cache/default-key.ts');
 
-/** Returns a cached function that resolves with its key, which it asks the cache for. */
+/** Returns a cached function that resolves with its own cache key, by stubbing `getOrSet`. */
 function keysOf({ TTLCache, withCache }) {
   const cache = new TTLCache();
   cache.getOrSet = async (key) => key;

@@ -46,7 +46,7 @@ class World {
     const nodes = [...this.nodes].map(([id, { url }]) => ({ id, address: url }));
     for (const [version, { DistributedCache }] of Object.entries(PACKAGES)) {
       const options = { nodes, WebSocket: ws.WebSocket, timeout: LONG_TIMEOUT_MS };
-      // A long search on a busy machine outlasts the default TTL.
+      // A run with `LONG_SEARCHES=1` on a busy machine outlasts the default TTL.
       this.clients[version] = new DistributedCache({ ...options, defaultTtl: '12h' });
     }
     await this.ready();
@@ -114,7 +114,10 @@ async function readOwnCodec({ nodes }) {
   for (const client of clients) await client.close();
 }
 
-/** Checks that each client reads its own values and today's, and in a long search all. */
+/**
+ * Checks that each client reads its own values and those of the current client. With
+ * `LONG_SEARCHES=1`, each reads the values of all clients.
+ */
 async function readAll({ clients }, round, when) {
   const all = Object.keys(clients);
   for (const [reader, client] of Object.entries(clients)) {

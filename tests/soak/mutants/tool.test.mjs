@@ -1,4 +1,6 @@
-/** The tool of `cargo xtask soak mutants`, on a few mutants and the tests of weak.test.mjs. */
+/**
+ * Tests the mutation tester of `cargo xtask soak mutants`, with a few mutants and weak.test.mjs.
+ */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import test from 'node:test';

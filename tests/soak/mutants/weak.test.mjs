@@ -1,4 +1,6 @@
-/** What tool.test.mjs gives to the tool: these tests notice some breaks of `checkOptions`. */
+/**
+ * Deliberately weak tests, as input for tool.test.mjs. They kill some mutants of `checkOptions`.
+ */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 

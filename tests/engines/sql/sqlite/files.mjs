@@ -82,7 +82,8 @@ for (const [client, open] of Object.entries(OPENERS)) {
         const cache = cacheOn(t, sqliteEngine({ path: file, open }));
         await cache.set('price', 'old');
         rmSync(targetOf(file), { recursive: true });
-        // This process leaves its write in the log, which closing the old file must not remove.
+        // The killed process leaves its write in the write-ahead log. Closing the old file must not
+        // remove that log.
         await startChild({ task: 'killed', path: file }).result;
         assert.deepEqual(
           [await cache.get('price'), await cache.get('last')],

@@ -1,5 +1,6 @@
 /**
- * The shop of ../outages.test.mjs on `sqliteEngine`. ../sqlite.test.mjs starts it in `soak seeds`.
+ * The outage test of tests/engines/redis/outages.test.mjs on `sqliteEngine`. ../sqlite.test.mjs
+ * starts it in `soak seeds`.
  */
 import path from 'node:path';
 import { after, test } from 'node:test';

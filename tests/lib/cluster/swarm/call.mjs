@@ -207,7 +207,8 @@ export class Call {
         ttl: Math.max(ttl, value.ttl),
       });
     }
-    // `touch`: beside a write, the TTL may be off by "the difference between the stale windows".
+    // The docs of `touch`: with a concurrent write, the TTL may be off by "the difference between
+    // the stale windows".
     if (!oracle.isAlone) history.withUnknownTtl.add(name);
     const isTouched = await this.cache.touch(key, { ttl: given }, options);
     oracle.checkPresence(key, isTouched);

@@ -26,7 +26,7 @@ export class History {
   required = new Map();
   /** The names of the keys that have had a short TTL, so that an entry may end during a call. */
   shortLived = new Set();
-  /** The names of the keys for which this step leaves it open when their TTL ends. */
+  /** The names of the keys whose expiry time is unknown in this step. */
   withUnknownTtl = new Set();
   #values = [];
   #changes = new Map();

@@ -31,7 +31,7 @@ function subjectsOf(call, config) {
   return [...keysOf(call, config), ...results].map((key) => nameOf(call, key));
 }
 
-/** Create it when its call begins. */
+/** Checks the result of one call. Create it when that call begins. */
 export class Oracle {
   #disturbed;
   #mayLag;
@@ -50,7 +50,7 @@ export class Oracle {
     const hasCopies = !backend.isEngine || (backend.reportsChanges && config.near !== undefined);
     // Guarantee 1: "The exceptions are reads with `consistency: 'one'`".
     this.#mayLag = isRead && hasCopies && this.settings.consistency === 'one';
-    // An outdated copy of a tag marker makes a new entry a miss.
+    // An outdated copy of a tag's version (its marker) can make a new entry a miss.
     const mayMiss = this.#mayLag && !run.areCopiesCurrent;
     const isExpected = ([, value]) => !mayMiss && this.#isUndisturbed(value);
     this.required = new Map([...history.required].filter(isExpected));

@@ -73,8 +73,8 @@ export function planOf(random, backend) {
 }
 
 /**
- * Returns the options of both clients, and in `tiny`, `policy` and so on those of their place.
- * `compact` lists the clients that have that option.
+ * Draws the options of both clients, and the settings of their backend, such as `tiny` and
+ * `policy`. `compact` lists the clients that have that option.
  */
 function configOf(random, { isEngine, canEvict }) {
   const draws = {
@@ -127,7 +127,7 @@ class Planner {
     const options = Object.entries(this.#optionValues()).filter(([name]) => isSupported(name));
     this.options = new Map(someOf(random, options));
     if (this.features.staleness) {
-      // A stale hit needs so many parts that chance rarely draws them all.
+      // A stale hit needs several methods and options together, which are rarely all drawn.
       this.methods.push('getOrSetEntry', random.pick(LOADS), random.pick(['wait', 'expire']));
       for (const [name, values] of options) {
         if (OF_ENTRIES.includes(name)) this.options.set(name, values);
@@ -188,7 +188,7 @@ class Planner {
     if (LOADS.includes(method)) {
       call.loader = this.#loader(method !== 'withCache');
     } else if (options.timeout === HASTY_MS) {
-      // Here it would limit the backend, and so act as an outage.
+      // Without a loader, the short timeout would apply to the backend, and so act as an outage.
       delete options.timeout;
     }
     return call;

@@ -33,7 +33,7 @@ const { TTLCache, withCache } = await load();
 const { jsonCodec } = await load('tidecache/cluster');
 
 const LEASE_MS = 2000;
-/** The message about a change has arrived long before this many later round trips have ended. */
+/** An invalidation message arrives long before this many later round trips have ended. */
 const LAG_ROUND_TRIPS = 2000;
 const CODECS = { json: jsonCodec, v8: { encode: serialize, decode: deserialize } };
 const TYPES = {
@@ -57,7 +57,7 @@ export async function runPlan(backend, { config, steps }, counts = {}) {
   }
 }
 
-/** Returns the variants of a step with one call, or one detail of a call, less. */
+/** For shrinking: returns the variants of a step that lack one call, or one detail of a call. */
 export function simpler(calls) {
   const without = (object, name) =>
     Object.fromEntries(Object.entries(object).filter(([own]) => own !== name));
@@ -78,7 +78,7 @@ class Run {
   clients = [];
   /** The last result of `getEntry`, by the name of its key. */
   lastSeen = new Map();
-  /** Of this step: its call `disconnect`, the names that it has loaded, and its outdated reads. */
+  /** The current step's `disconnect` call, the names that it has loaded, and its outdated reads. */
   outage;
   loads = [];
   lagging = [];

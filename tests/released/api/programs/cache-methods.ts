@@ -6,7 +6,8 @@ import { TTLCache, type Duration, type Loader, type LoadOptions, type SetOptions
 const cache = new TTLCache<number>();
 const seen: (Duration | Date | SetOptions | undefined)[] = [];
 
-// Merging the overloads of `delete` would break the first, and reordering them the second.
+// Merging the overloads of `delete` would break the `map` call below, and reordering them would
+// break `Parameters`.
 await cache.set('a', 1);
 assert.deepEqual(await Promise.all(['a', 'b'].map(cache.delete.bind(cache))), [true, false]);
 const ofDelete: Parameters<TTLCache['delete']> = ['a'];

@@ -11,7 +11,7 @@ const require = createRequire(path.join(root, 'target/adapters/package.json'));
 const NEVER = 2 ** 32 - 2;
 const PAGE = { kind: 'APP_PAGE', html: '<p>page</p>', rscData: Buffer.from('rsc') };
 
-/** Resolves with the handlers of Next.js, and the other hosts, which all have `get` and `set`. */
+/** Resolves with the Next.js handlers and the other adapters, which all have `get` and `set`. */
 async function hostsOf(cache, load) {
   const { nextCacheHandler, nextUseCacheHandler } = await load('next');
   const { keyvStore } = await load('keyv');
@@ -60,7 +60,10 @@ export async function compareAdapters(cache, load) {
   assert.equal(await results.get('expired'), undefined);
 }
 
-/** Stores as {@link fillAdapters} does, and then loses the markers: only Next's log is left. */
+/**
+ * Runs {@link fillAdapters}, and then deletes the entries for single Next.js tags, so that only the
+ * log of revalidations is left.
+ */
 export async function fillAdaptersWithoutMarkers(cache, load) {
   await fillAdapters(cache, load);
   const keys = [...cache.sync.keys()].filter((key) =>

@@ -1,4 +1,4 @@
-/** Responses with a note of the API keys that they were fetched with, in a directory. */
+/** Test data for file storage: responses that record the API keys they were fetched with. */
 import assert from 'node:assert/strict';
 
 import { BASE } from './responses.mjs';

@@ -1,11 +1,14 @@
-/** Entries of a cluster that have an envelope, and their markers. The same on every backend. */
+/**
+ * Test data for every backend: entries with an envelope (the tags and stale windows that are stored
+ * with a value), and the markers that hold the versions of their tags.
+ */
 import assert from 'node:assert/strict';
 
 const VALUE = { at: new Date(0), seen: new Map([['ä', new Set([1n])]]) };
 const ODD_TAG = 'ü \u{1f30a}';
 const down = () => Promise.reject(new Error('the source is down'));
 
-/** Stores them with `life` as their TTL and as their stale windows. */
+/** Stores the entries, with `life` as their TTL and as their stale windows. */
 export async function fillEnvelopes(cache, life) {
   const set = (where, key, value, more) => where.set(key, value, { ttl: life, ...more });
   await set(cache, 'tagged', VALUE, { tags: ['kept'] });
@@ -28,8 +31,8 @@ export async function fillEnvelopes(cache, life) {
 }
 
 /**
- * Compares a cache with what {@link fillEnvelopes} has stored, and changes that. A backend keeps an
- * entry that `expire` has made stale for a year at most, so only data that `isYoung` has it.
+ * Verifies what {@link fillEnvelopes} has stored, and then modifies it. A backend keeps an entry
+ * that `expire` has made stale for a year at most, so that entry is only expected with `isYoung`.
  */
 export async function compareEnvelopes(cache, { isYoung = false } = {}) {
   const [users, teams] = [cache.namespace('users'), cache.namespace('teams')];
@@ -60,7 +63,7 @@ export async function compareEnvelopes(cache, { isYoung = false } = {}) {
     assert.deepEqual([value, status], ['old', 'stale'], key);
   }
 
-  // New calls have to find the old markers.
+  // New writes and invalidations must use the tag versions that the release has stored.
   await cache.set('new', 1, { ttl: '1h', tags: ['kept'] });
   await cache.invalidateTags(ODD_TAG);
   assert.deepEqual([await cache.get('odd tag'), await cache.get('tagged')], [undefined, VALUE]);

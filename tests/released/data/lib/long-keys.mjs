@@ -1,10 +1,12 @@
-/** Entries with the short names of `hashLongKeys`, and under a key from `hashKey`. */
+/**
+ * Test data: entries whose keys `hashLongKeys` has shortened, and one with a key from `hashKey`.
+ */
 import assert from 'node:assert/strict';
 
 import { loadToday } from '../../../lib/releases/releases.mjs';
 import { LONG } from './values.mjs';
 
-/** The first two differ only after the part that a short name keeps. */
+/** The first two keys differ only after the prefix that a shortened key keeps. */
 const KEYS = [`${'k'.repeat(1100)}a`, `${'k'.repeat(1100)}b`, 'ü'.repeat(700), '\ud83d'];
 const TAG = 't'.repeat(1100);
 const REQUEST = { text: 'grüner Tee', image: Uint8Array.of(1, 2), since: new Date(0) };

@@ -31,7 +31,7 @@ const EXCHANGES = [
   ['varies', { 'accept-language': 'fr' }, 200, VARIES, 'thé'],
 ];
 
-/** Each resolves with a server whose route has the list `cached`, and answers with `answer()`. */
+/** Each resolves with a server whose route runs the middleware `cached`, and then `answer()`. */
 const SERVERS = {
   async express(cached, answer) {
     const app = require('express')().get('/express/:name', cached, (_, response) => {

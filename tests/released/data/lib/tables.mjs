@@ -1,4 +1,4 @@
-/** What the tables of SQLite and PostgreSQL hold. `open(table, options)` returns a cache on one. */
+/** Test data for SQLite and PostgreSQL. `open(table, options)` returns a cache on one table. */
 import { LONG_TIMEOUT_MS } from '../../../lib/wait.mjs';
 import { compareEngine, fillEngine } from './caches.mjs';
 import { compareEnvelopes, fillEnvelopes } from './envelopes.mjs';

@@ -27,7 +27,7 @@ export function differences(expected, actual) {
     .map((name) => `${name}: was ${show(expected[name])}, is ${show(actual[name])}`);
 }
 
-/** Resolves with the program without the steps that one of its differences does not need. */
+/** Shrinks a failing program: removes each step that is not needed to reproduce `difference`. */
 export async function shrink(program, compare, difference) {
   const name = difference.slice(0, difference.indexOf(':') + 1);
   let small = program;

@@ -10,7 +10,9 @@ import { someOf } from './compare.mjs';
 const KEYS = ['a', 'b', 'c', 'd'];
 const TAGS = [['x'], ['y'], ['x', 'y']];
 
-/** The options of the calls of each class. A cluster of 0.2.0 has only the first. */
+/**
+ * The values to draw for each call option. A cluster of 0.2.0 supports only these `COMMON` ones.
+ */
 const COMMON = {
   ttl: [205, '605ms'],
   timeout: [170, 370],
@@ -68,7 +70,7 @@ function outcome(random, offsetMs) {
   return { by, ms, end: by === 'plain' && end === 'never' ? 'error' : end };
 }
 
-/** What a loader gives for one key, and does with the key's context. */
+/** Draws a loader's value for one key, and whether it calls `setOptions` or `skip` for it. */
 function use(random, isPlain) {
   const storing = [{ ttl: 305 }, ...(isPlain ? [] : [{ tags: ['x'] }, { staleIfError: 900 }])];
   const uses = someOf(random, 0.1, { setOptions: storing, isSkipped: [true] });

@@ -5,7 +5,7 @@ import { elapse, inVirtualTime } from '../../../lib/time/virtual-time.mjs';
 const KEYS = ['a', 'b', 'c', 'd', 'extra'];
 const COUNTERS = ['hits', 'misses', 'staleHits', 'loads', 'loadErrors', 'coalesced'];
 
-/** After this long every load has ended that ever does. */
+/** After this time, every load has ended unless it hangs forever. */
 const END_MS = 1_000;
 
 /** Each resolves with a cache of the package that `load` imports, and with what has to be closed. */
@@ -146,7 +146,7 @@ class Run {
   #loadMany({ id, loader }, keys, { signal, of }) {
     this.#note(`loader ${id}`, [...keys]);
     signal.addEventListener('abort', () => {
-      // In a cluster it has the reason of the key whose replies came first, which is a race.
+      // In a cluster, the abort reason is that of the key whose replies came first, which varies.
       const isOfAKey = () => keys.some((key) => of(key).signal.reason === signal.reason);
       this.#note(`signal ${id}`, 'connect' in this.#cache ? isOfAKey() : nameOf(signal.reason));
     });

@@ -27,7 +27,10 @@ const CONTROLS = [
     'private, max-age=60',
   ],
 ];
-/** Not `stored` and `refused`: a purge or a write may come before the last response is stored. */
+/**
+ * The statistics to compare. `stored` and `refused` are left out, because a purge or a write may
+ * come before the last response is stored.
+ */
 const COUNTERS = ['hits', 'staleHits', 'misses', 'revalidations', 'bytesServed'];
 
 /** Returns a program for an entry of the package, `http` or `http-lite`, and a storage. */
@@ -122,7 +125,7 @@ export const STORAGES = {
  */
 export async function runResponses(load, program, { pauses }) {
   const http = await load(program.entry);
-  // There a slow disk does not make the cache give up on it.
+  // In virtual time, a slow disk cannot make the cache's storage calls time out.
   return inVirtualTime(() => run(http, program, pauses));
 }
 

@@ -22,7 +22,10 @@ const corrected = (call, recorded) =>
 /** The TTL of the entries whose remaining time is recorded. */
 const TTL_MS = 60_000;
 
-/** A lease of a second could end before the next command. Clients of 0.1.0 also ask for five. */
+/**
+ * Extends a requested lease from one second to five, so that it cannot end before the next command.
+ * Clients of 0.1.0 request five seconds too.
+ */
 const withLongLease = (text) =>
   text.replace(
     /^(\*4\r\n\$8\r\nTC\.(?:LEASE|CLAIM)\r\n[^]*\r\n)1000\r\n$/,
