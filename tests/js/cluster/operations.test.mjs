@@ -268,7 +268,7 @@ test(
 );
 
 test(
-  'hits and misses of reads are counted, others are not',
+  'hits and misses count get, getMany and getOrSet, not has, getEntry or touch',
   withCluster({}, async (cluster) => {
     const cache = cluster.client();
     await cache.setMany({ a: 1, b: 2 });

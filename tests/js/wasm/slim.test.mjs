@@ -184,7 +184,7 @@ test('init with a good module does not wait for another that never comes', async
   assert.equal(await new TTLCache().set('a', 1), true);
 });
 
-test('init fails for its own caller only', async () => {
+test('a failing init does not fail a concurrent valid one', async () => {
   const { init } = await loadFresh('slim.js');
   const results = await Promise.allSettled([init(new Uint8Array(4)), init(bytes)]);
   assert.deepEqual(

@@ -26,7 +26,7 @@ virtualTest('getOrSet: a lease that is not renewed keeps others waiting for 2 s'
   assert.deepEqual([await first, await a.get('k')], ['first', 'second']);
 });
 
-virtualTest('getOrSet: a pause of a second at any moment of a load causes no other', async () => {
+virtualTest('getOrSet: a 1 s pause at any moment of a load causes no second load', async () => {
   for (let startMs = 50; startMs < 600; startMs += 100) {
     const { a, b, pause } = twoClients();
     const loader = slow(3_500, 'value');

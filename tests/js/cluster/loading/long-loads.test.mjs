@@ -37,7 +37,7 @@ const CALLS = {
   'a stale window': (cache, loader) => cache.getOrSet('k', loader, { staleIfError: '1h' }),
 };
 
-virtualTest('without maxLoadTime, two clients both make a call of 90 s', async () => {
+virtualTest('without maxLoadTime, two clients both run a loader that takes 90 s', async () => {
   const loader = slow(90_000, 'answer');
   await Promise.all(clientsOf([{}, {}]).map((cache) => cache.getOrSet('k', loader)));
   assert.equal(loader.runs, 2);

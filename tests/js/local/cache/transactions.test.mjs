@@ -303,7 +303,7 @@ test('a read of what the transaction itself wrote is no read of the cache', asyn
   assert.equal(await cache.get('a'), 2);
 });
 
-test('the first read of a key is what counts', async () => {
+test('reading a changed key again does not prevent the conflict', async () => {
   const cache = await cacheWith({ a: 1 });
   const tx = cache.transaction();
   await tx.get('a');

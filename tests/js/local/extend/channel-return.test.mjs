@@ -256,7 +256,7 @@ test('a read from before the page was left again is not used', async (t) => {
   assert.equal(await got, undefined);
 });
 
-test('the cache is empty from the first event of a return, and is emptied once', async (t) => {
+test('a returning page empties its cache once, at the first event', async (t) => {
   const { cache } = await open(t);
   fire('resume');
   assert.equal(cache.size, 2);

@@ -186,7 +186,7 @@ test('the index adds another Map when one is full, and finds all keys', () =>
     compareWithMap(random, index, pairs, { steps: 6_000, keys: 120, keyOf: (at) => `k${at}` });
   }));
 
-test('no map ever holds more than it may', () =>
+test('no Map of a MapIndex exceeds its size limit', () =>
   forSeeds(amount(2, 4), (random) => {
     const index = new MapIndex(10);
     const held = new Set();

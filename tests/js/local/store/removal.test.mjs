@@ -121,7 +121,7 @@ test('setMany calls onEvicted only after it has stored all entries', async () =>
   ]);
 });
 
-test('clear removes every entry in one step and counters go on', async () => {
+test('clear removes every entry in one step, and keeps the hit count', async () => {
   const { cache, told } = makeCache({ notifyOn: ['cleared'] });
   await cache.setMany({ a: 1, b: 2 });
   await cache.get('a');

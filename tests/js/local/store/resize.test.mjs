@@ -110,7 +110,7 @@ test('inspect handles circular values, proxies and derived objects', async () =>
   assert.match(inspect(Object.create(cache)), /TTLCache/);
 });
 
-test('a namespace knows the size that the cache has by now', async () => {
+test('a transaction of a namespace uses the current maxSize', async () => {
   const cache = new TTLCache({ maxSize: 3 });
   const part = cache.namespace('part');
   const sets = (count) =>

@@ -137,7 +137,7 @@ test('both limits hold at once', async () => {
   assert.deepEqual(new Map(await cache.items()), new Map(Object.entries({ d: 1, e: 9 })));
 });
 
-test('weigh without maxWeight only counts', async () => {
+test('weigh without maxWeight sums the weights, and evicts nothing', async () => {
   const { cache, told } = makeCache({ maxWeight: undefined });
   for (let at = 1; at <= 100; at++) {
     await cache.set(`k${at}`, at);
