@@ -53,7 +53,7 @@ row({ runtime: 'Firefox', version, by: inWorkers, isRepeat: true }, async () => 
 });
 
 for (const kind of ['Worker', 'SharedWorker']) {
-  test(`caches that come and go on a ${kind} read their own keys, and leave no connection`, async () => {
+  test(`caches opened and closed on a ${kind} read their keys and leak no connection`, async () => {
     const setup = { from: PACKAGE, timeout: LONG_TIMEOUT_MS, kind, seeds: seeds(longer(1, 20)) };
     assert.deepEqual(await inPage(shareWorkers, setup), []);
   });

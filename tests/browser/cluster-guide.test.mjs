@@ -68,7 +68,7 @@ async function roundTrip(t, addresses) {
   assert.equal(await reader.get('tide'), 'high');
 }
 
-test('three web workers answer when one has ended, and take a new one in its place', async () => {
+test('three web worker nodes keep serving when one ends, and accept its replacement', async () => {
   await write(project, { 'node.js': example('a web worker') });
   const page = await browser.newPage();
   await open(page, example('a page'), 'cache, nodes');
@@ -120,7 +120,7 @@ for (const [runtime, { program }, flags] of [
   ['Deno', DENO, ['--allow-net', '--allow-env', '--no-lock', '--node-modules-dir=manual']],
   ['Bun', BUN, []],
 ]) {
-  test(`a server in ${runtime} has a node beside its app`, async (t) => {
+  test(`a server in ${runtime} serves both a cache node and its own app`, async (t) => {
     const [port] = await reservePorts(1);
     const code = example(runtime).replace('7070', `${port}, hostname: '127.0.0.1'`);
     await write(project, { 'server.mjs': code });

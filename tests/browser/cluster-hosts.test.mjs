@@ -64,7 +64,7 @@ async function startPage(t, bundler) {
 }
 
 for (const bundler of Object.keys(scripts)) {
-  test(`a script by ${bundler} without a charset shares tags and long keys`, async (t) => {
+  test(`${bundler}: tags and long keys work on a page that is not UTF-8`, async (t) => {
     const { options, page, call } = await startPage(t, bundler);
     assert.notEqual(await page.evaluate(() => globalThis.document.characterSet), 'UTF-8');
     const other = new DistributedCache({ ...options, WebSocket: ws.WebSocket });
@@ -77,7 +77,7 @@ for (const bundler of Object.keys(scripts)) {
   });
 }
 
-test('a page tries a dead node more and more rarely, and its calls go on', async (t) => {
+test('a page retries a dead node with growing pauses, and its calls keep working', async (t) => {
   const { nodes, page, call } = await startPage(t, 'esbuild');
   await call('set', 'tide', 'high');
   await nodes[2][Symbol.asyncDispose]();

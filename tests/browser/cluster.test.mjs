@@ -102,7 +102,7 @@ register('a page with a node in each of three workers', () =>
 );
 
 for (const kind of ['Worker', 'SharedWorker']) {
-  test(`caches that come and go on a ${kind} read their own keys, and leave no connection`, () =>
+  test(`caches opened and closed on a ${kind} read their keys and leak no connection`, () =>
     withPage(async (page) => {
       const setup = { from: PACKAGE, timeout: LONG_TIMEOUT_MS, kind, seeds: seeds(longer(4, 100)) };
       assert.deepEqual(await page.evaluate(shareWorkers, setup), []);

@@ -70,7 +70,7 @@ test('the request after a reload gets the new response, from a worker and in a p
   for (const [refreshed, next] of pairs) assert.equal(next, refreshed);
 });
 
-test('a pause empties the journal of a burst, and the next start finds all responses', async () => {
+test('an idle cache compacts its journal, and the next start finds all responses', async () => {
   const page = await browser.newPage();
   await page.goto(site.url);
   await page.evaluate(() => globalThis.started);

@@ -131,7 +131,7 @@ const storedIn = (page) =>
     return paths.filter((path) => path !== '/.tidecache/removals').sort();
   });
 
-test('files answer any Vary, escape and range, and a purge removes them', async (t) => {
+test('precached files match any Vary, URL escaping and Range, and can be purged', async (t) => {
   const site = await visit(t);
   site.headers = { vary: '*', 'cache-tag': 'a, b' };
   await site.install({ ...version(1), '/logo@2x+.js': 'logo' });
@@ -174,7 +174,7 @@ test('only built code and fonts with a hash in their names answer any query', as
   assert.equal(await site.page.evaluate(start, `${moved}?vfs=opfs`), '?vfs=opfs');
 });
 
-test('apps of one origin, and versions that install, keep their files', async (t) => {
+test('activation keeps the files of other apps, and of a version that is installing', async (t) => {
   const site = await visit(t);
   await site.install(version(1, '/shop/'), { base: '/shop/' });
   await site.install(version(1));
@@ -281,7 +281,7 @@ test('an installation replaces the unverified files of a failed installation', a
   assert.equal(await site.get('/data.json'), '1');
 });
 
-test('deleted files come back, but no page whose scripts are gone', async (t) => {
+test('a deleted precache is restored, except for pages whose scripts are gone', async (t) => {
   const site = await visit(t);
   await site.install(version(1));
   const reload = async () => {
@@ -331,7 +331,7 @@ for (const release of ends(RELEASES)) {
 }
 
 for (const release of ends(since('0.1.1'))) {
-  test(`an app that is upgraded leaves the files of an app of ${release}`, async (t) => {
+  test(`installing one app keeps the precache of another app that uses ${release}`, async (t) => {
     const site = await visit(t);
     const worker = await bundle(releasedFile(release, 'http.js'));
     await site.install(version(1, '/shop/'), { base: '/shop/', worker, entry: plain });
@@ -342,7 +342,7 @@ for (const release of ends(since('0.1.1'))) {
   });
 }
 
-test('the server sees where a request comes from, also with fetchOptions', async (t) => {
+test('requests keep their Referer and Sec-Fetch-Site, also with fetchOptions', async (t) => {
   const site = await visit(t);
   await site.install({});
   site.files['/list'] = '<img src="/image">';

@@ -19,19 +19,19 @@ const tab = await browser.newPage();
 const routesFor = (match) => [{ match, strategy: 'CacheOnly' }];
 
 for (const base of ['/', '/my+app/']) {
-  test(`below ${base} a worker gets all that it answers, and no other request`, async (t) => {
+  test(`with base ${base}, only requests that the worker handles are routed to it`, async (t) => {
     assert.deepEqual(await checkAnswers(t, tab, project, base), []);
   });
 }
 
-test('a RegExp and a * in a host get their requests', async (t) => {
+test('routes that match by RegExp or by a wildcard host get their requests', async (t) => {
   for (const match of [/\/api\//, 'http://127.*/api/*']) {
     await openSite(t, tab, project, [], { routes: routesFor(match) });
     assert.deepEqual(await statusesOf(tab, ['/api/a']), [504]);
   }
 });
 
-test('a site with more folders than a browser takes rules works offline', async (t) => {
+test('a site works offline if its folders exceed the limit of static routing rules', async (t) => {
   const names = Array.from({ length: 64 }, (_, at) => `f${at}/a.txt`);
   const host = await openSite(t, tab, project, names, { hashed: 'f*/*' });
   host.isDown = true;
@@ -71,13 +71,13 @@ for (const register of [true, false]) {
   });
 }
 
-test('except takes a path with characters that URLs escape', async (t) => {
+test('appShell.except accepts a path with characters that URLs escape', async (t) => {
   const appShell = { url: '/index.html', except: ['/my häfen/*'] };
   const host = await openSite(t, tab, project, [], { appShell });
   assert.equal((await tab.goto(`${host.url}/my häfen/a`)).status(), 404);
 });
 
-test('a navigation opens the storage of the routes that read it first', async (t) => {
+test('a navigation opens the storage of a CacheFirst route, not a NetworkOnly one', async (t) => {
   const routes = ['NetworkOnly', 'CacheFirst'].map((strategy) => ({
     match: `/${strategy}/*`,
     strategy,

@@ -294,7 +294,7 @@ function codeFor(option) {
   return spans.sort((a, b) => b.length - a.length)[0];
 }
 
-test('the rows for navigateFallbackAllowlist and onOfflineReady do what they say', async (t) => {
+test('the replacements for navigateFallbackAllowlist and onOfflineReady work', async (t) => {
   const { mock } = t.mock.method(console, 'warn', () => {});
   const script = `const onOfflineReady = () => localStorage.ready = (localStorage.ready ?? '') + '!';
     ${codeFor('onOfflineReady')}`;
@@ -319,7 +319,7 @@ test('the rows for navigateFallbackAllowlist and onOfflineReady do what they say
   await tab.waitForFunction(() => localStorage.ready === '!!');
 });
 
-test("a custom worker has more entries, ignores a query, and answers a share's POST", async (t) => {
+test('a custom worker precaches extra URLs, ignores a query, and is a share target', async (t) => {
   const examples = await unrunExamples('http/custom-service-worker.md#Add your own fetch listener');
   const code = `import { createCache, registerRoute as route } from 'tidecache/http/lite';
     const cache = createCache();

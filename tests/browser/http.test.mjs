@@ -130,7 +130,7 @@ test('concurrent fetches of two tabs share one request', () =>
     assert.deepEqual(asked, ['/data/once']);
   }));
 
-test('two pages that cache by themselves share one request by a lock', () =>
+test('two pages without a service worker share one request through a Web Lock', () =>
   visit(async (page, context) => {
     const other = await context.newPage();
     site.answer = async (_, response, pathname) => {
@@ -306,7 +306,7 @@ test('users of one browser never see what was stored for another', () =>
   }));
 
 for (const way of ['by channel and journal', 'by the journal alone']) {
-  test(`a purge of a page reaches what the worker is storing, ${way}`, () =>
+  test(`a purge in a page also drops a response that the worker is storing, ${way}`, () =>
     visit(async (page) => {
       if (way === 'by the journal alone') {
         site.before = 'self.BroadcastChannel = undefined;';
@@ -347,7 +347,7 @@ for (const way of ['by channel and journal', 'by the journal alone']) {
     }));
 }
 
-test('a purge finds what another tab has stored since, hundreds of responses', () =>
+test('a purge finds hundreds of responses that another tab has stored meanwhile', () =>
   visit(async (page, context) => {
     const other = await context.newPage();
     await Promise.all([page, other].map((one) => one.goto(`${site.url}/blank.html`)));

@@ -121,7 +121,7 @@ rule('a version that waits at page load is offered, and apply takes the newest',
 });
 
 for (const [who, index] of Object.entries({ it: 0, 'another tab': 1 })) {
-  rule(`the tab of the first visit has no controller, and reloads if ${who} applies`, async (t) => {
+  rule(`an uncontrolled first-visit tab reloads if ${who} applies the update`, async (t) => {
     const site = await startSite(t);
     const tabs = [await site.open(), await site.open()];
     assert.equal(await tabs[0].evaluate(() => navigator.serviceWorker.controller), null);
@@ -132,7 +132,7 @@ for (const [who, index] of Object.entries({ it: 0, 'another tab': 1 })) {
   });
 }
 
-rule('a version that need not wait reloads a tab without a controller only by apply', async (t) => {
+rule('an immediately active update reloads an uncontrolled tab only on apply', async (t) => {
   const site = await startSite(t);
   const tab = await site.open();
   await site.deploy(tab);

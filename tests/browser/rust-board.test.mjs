@@ -116,7 +116,7 @@ test('the pages and the server go on when a node is killed', async () => {
   });
 });
 
-test('the Rust page tries a dead node more and more rarely', async () => {
+test('the Rust page retries a dead node with growing pauses', async () => {
   // A dead node issues no tickets, and without one the page would open no socket.
   await page.route('**/tickets/b', (route) => route.fulfill({ json: 'ticket-of-before' }));
   const ms = await pauseBeforeFailure(page.frame('rust'), 4);

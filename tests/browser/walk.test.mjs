@@ -29,7 +29,7 @@ for (const name of longer(['Chromium'], ['Chromium', 'Firefox'])) {
       });
     }
 
-    test(`${name}: the model finds the sign-out that ${FAULTY_RELEASE} undoes`, async (t) => {
+    test(`${name}: the model detects that ${FAULTY_RELEASE} can undo a clear`, async (t) => {
       const options = { scripts: { current: faulty }, seed: 1, steps: 100, removals: ['clear'] };
       const walking = walk(t, await browser(), options);
       await assert.rejects(walking, /a removed value is seen after clear in/);

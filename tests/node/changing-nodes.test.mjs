@@ -171,7 +171,7 @@ test('clients that reconfigure fail no call, and clear ends their stale hits', a
   assert.deepEqual([traffic.failures, traffic.stale], [[], []]);
 });
 
-test('clients that delete in the other set fail no call and get no stale hit', async (t) => {
+test('clients that also delete on the other nodes fail no call and get no stale hit', async (t) => {
   const [olds, news] = await Promise.all([OLD, NEW].map((set) => many(() => connect(t, set))));
   const clients = [...olds];
   const traffic = new Traffic('both', clients);

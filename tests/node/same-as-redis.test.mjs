@@ -187,7 +187,7 @@ test('KEYS returns the keys that match', async () => {
   }
 });
 
-test('MGET returns more than 1 MiB, and a server without scripts or channels names them', async () => {
+test('MGET returns more than 1 MiB, and errors explain unsupported commands', async () => {
   const value = 'x'.repeat(300_000);
   for (const { respPort } of Object.values(servers)) {
     const lines = [...'abcdefgh'].map((key) => `SET ${key} ${value}`);

@@ -232,7 +232,7 @@ test('the metrics count the evictions and bytes of all threads, and no cleared e
     assert.deepEqual([entries, bytes, evictions], [0, 0, full.evictions_total]);
   }));
 
-test('threads need memory for each, and a gateway has one thread', async () => {
+test('--threads fails with too little memory, on a gateway, or with 65 threads', async () => {
   const start = (count, ...flags) =>
     withNative({ flags: ['--threads', count, ...flags] }, () => undefined);
   await assert.rejects(start('4', '--max-weight', '128KiB'), /threads: each has its part of/);

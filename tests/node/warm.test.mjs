@@ -105,7 +105,7 @@ test('the limits of the next start apply to what was saved', async (t) => {
   assert.ok(ttl.slice(1) > 3000 && ttl.slice(1) <= 3601, ttl);
 });
 
-test('the floor covers the saved keys, since a lower max_ttl forgets them earlier', async (t) => {
+test('a node restarted with a lower max_ttl rejects writes older than the saved ones', async (t) => {
   const { start } = place(t);
   const put = async (native, key, ms) => {
     const client = await Client.open(native.ws);
@@ -178,7 +178,7 @@ test('a start that fails, and --check, lose nothing', async (t) => {
   assert.deepEqual(await ask(await start(), 'GET k'), ['old']);
 });
 
-test('a second node is refused a path, unless the first one is stopping', async (t) => {
+test('a second node cannot use a state file, unless the first one is stopping', async (t) => {
   const { file, start } = place(t);
   const first = await start('--drain', '1h');
   assert.match(refusal(file), /another process uses the state file/);

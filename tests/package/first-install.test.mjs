@@ -200,7 +200,7 @@ async function install(page) {
   await page.reload();
 }
 
-test('the worker with the module as a separate file keeps the module, and caches', async (t) => {
+test('a worker with tidecache/http/slim caches its wasm file, and responses', async (t) => {
   const code = exampleWith(customWorker, 'tidecache/http/slim');
   const page = await openSite(t, {
     '/sw.js': { body: await bundle([code]) },

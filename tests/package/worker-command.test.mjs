@@ -184,7 +184,7 @@ test('the plugin and the function refuse the same wrong routes', async () => {
   }
 });
 
-test('error pages are listed only by name, and hashed files have no revision', async () => {
+test('error pages are precached only on request, and hashed files have no revision', async () => {
   const folder = await makeSite({
     'index.html': PAGE,
     '404.html': PAGE,
@@ -206,7 +206,7 @@ test('a script or all pages that are missing from the worker cause a warning', a
   assert.match(mock.calls.map((call) => call.arguments).join(), /no page is precached.+has b\.js/);
 });
 
-test('a bundled worker gets the list of files, also in place and twice', async () => {
+test('a bundled worker gets its file list, also if it is rewritten in place twice', async () => {
   const folder = await makeSite({
     'index.html': PAGE,
     'sw.js': 'console.log(self.__WB_MANIFEST.length)',

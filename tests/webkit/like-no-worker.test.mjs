@@ -80,7 +80,7 @@ async function sendForms(t, kind) {
 }
 
 function formTests() {
-  test('a form keeps its origin, and the page after it is the new one', async (t) => {
+  test('a form POST keeps its origin, and the next page is not an outdated copy', async (t) => {
     const bare = await sendForms(t, 'bare');
     assert.deepEqual(bare.titles, ['0', '1', '2', '3']);
     assert.deepEqual(
@@ -107,7 +107,7 @@ async function download(site, url) {
 }
 
 function downloadTests() {
-  test('a download outlives the worker and the visit', async (t) => {
+  test('a download continues after the worker stops and the tab leaves the site', async (t) => {
     const started = [];
     for (const [kind, link] of [
       ['bare', '/a.zip'],

@@ -222,7 +222,7 @@ function responseTests() {
     await until('no lock is held', () => tab.evaluate(isFree));
   });
 
-  test("a worker requests each page once, past the browser's own cache", async (t) => {
+  test("a worker requests each page once, and bypasses the browser's HTTP cache", async (t) => {
     const origin = await visit(t);
     const open = async (path) => {
       await tab.goto(origin.url + path);

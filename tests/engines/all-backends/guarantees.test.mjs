@@ -555,7 +555,7 @@ function together(count, hasPaused) {
  */
 const ruleOfNotes = (sentence, check) => rule(sentence, check, BACKENDS, 1);
 
-ruleOfNotes('a load that stores nothing frees the clients that wait for it', async ({ caches }) => {
+ruleOfNotes('after a load that stores nothing, waiters load concurrently', async ({ caches }) => {
   const [first, ...others] = (await caches(4)).map((cache) => cache.namespace('rows'));
   await watching(first, async (hasPaused) => {
     const loader = together(others.length, hasPaused);
@@ -568,7 +568,7 @@ ruleOfNotes('a load that stores nothing frees the clients that wait for it', asy
   });
 });
 
-ruleOfNotes('the second load that fails frees the clients that wait', async ({ caches }) => {
+ruleOfNotes('after two failed loads, the other waiters load concurrently', async ({ caches }) => {
   const [first, ...others] = await caches(4);
   await watching(first, async (hasPaused) => {
     const last = together(others.length - 1, hasPaused);

@@ -11,7 +11,7 @@ before(startServers);
 after(stopServers);
 
 for (const backend of KINDS) {
-  test(`${backend.name}: no timer outlives a request in its context`, async (t) => {
+  test(`${backend.name}: no timer keeps a finished request in memory`, async (t) => {
     const clients = await Clients.of(t, backend);
     const left = await timersLeftBy(async () => {
       const cache = await clients.open(backend.hasNear ? { near: new TTLCache() } : {});

@@ -274,7 +274,7 @@ async function checkWindows(cache) {
   await until('it is refreshed', async () => (await cache.get('revalidate')) === 'new');
 }
 
-describe('both windows begin when the TTL ends', { concurrency: true }, () => {
+describe('both stale windows begin when the TTL ends', { concurrency: true }, () => {
   const options = { logger: { error() {} } };
   test('TTLCache', () => checkWindows(new TTLCache(options)));
   for (const backend of KINDS) {

@@ -121,7 +121,7 @@ test('a token with a prefix allows tags and namespaces below reservedPrefix', as
   await assert.rejects(without.set('shop:k', 1, { tags: ['a'] }), /reservedPrefix/);
 });
 
-test('a token that does not allow the notes of loads fails no call', async (t) => {
+test("no call fails if the token forbids the keys that report a load's outcome", async (t) => {
   const [file, token] = [path.join(scratch(), 'node.toml'), 'of-the-shop-and-nobody-else'];
   writeFileSync(file, `[[tokens]]\nsecret = "${token}"\nprefix = "shop:"\n`);
   const node = await Native.start({ env: PATIENCE, flags: ['--config', file] });

@@ -438,7 +438,7 @@ describe(
   },
 );
 
-describe('a continued load is stored after a second one has begun', { concurrency: true }, () => {
+describe('a timed-out load is stored although a second one began', { concurrency: true }, () => {
   for (const backend of longer(SOME, KINDS).filter(({ isEngine }) => isEngine)) {
     test(backend.name, async (t) => {
       const cache = await (await Clients.of(t, backend)).open({ maxLoadTime: '1s' });

@@ -122,7 +122,7 @@ test('a cache on nodes serves all requests, also many at once', () =>
     assert.deepEqual(await ask('nodes', `nodes: ['${native.ws}']`), EXPECTED);
   }));
 
-test('a cache behind a gateway serves all requests, also many at once, by both entries', async () => {
+test('full and lite caches behind a gateway serve sequential and concurrent requests', async () => {
   const servers = await RedisServers.start(PROGRAMS.redis);
   const gateway = await startGateway(of('redis', servers.ports), { env });
   try {

@@ -66,7 +66,7 @@ async function overLines(t, scheme, count, prefix) {
   return { cache, first: lines[0] };
 }
 
-describe('a link that fails', { concurrency: true }, () => {
+describe('a failing connection to a gateway', { concurrency: true }, () => {
   for (const scheme of ['ws', 'http']) {
     test(`${scheme}: reads go to another gateway when theirs dies, writes do not`, async (t) => {
       const { cache, first } = await overLines(t, scheme, 2, `dies:${scheme}:`);

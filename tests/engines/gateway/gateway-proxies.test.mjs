@@ -49,7 +49,7 @@ for (const [kind, server] of Object.entries({ node, gateway })) {
     }
   });
 
-  test(`an address with a final slash reaches a ${kind} that is routed without it`, async (t) => {
+  test(`a URL with a trailing slash reaches a ${kind} whose nginx location has none`, async (t) => {
     const host = await behind(t, GUIDE.replace('location /cache/', 'location = /cache'));
     const cache = open(t, kind, `ws://${host}/cache/`);
     await cache.connect();
@@ -79,7 +79,7 @@ for (const [kind, server] of Object.entries({ node, gateway })) {
   });
 }
 
-test('a single gateway by HTTP gets a read again on a new connection, but no write', async (t) => {
+test('over HTTP, a lost connection to the only gateway retries a read, but no write', async (t) => {
   const line = await TcpProxy.forTest(t, Number(new URL(gateway.http).port));
   const cache = open(t, 'gateway', line.url('http'));
   const reset = async (call) => {

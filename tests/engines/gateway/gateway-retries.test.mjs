@@ -65,7 +65,7 @@ test('invalidateTags: concurrent calls for one tag share their round trips', asy
   assert.equal(await cache.has('tea'), false);
 });
 
-test('the scripts take nil from GETRANGE for a missing key', async () => {
+test('the Lua scripts also work if GETRANGE returns nil for a missing key', async () => {
   const source = await readFile(
     new URL('../../../src/ts/wasm/numbers/scripts.ts', import.meta.url),
   );
@@ -83,7 +83,7 @@ test('the scripts take nil from GETRANGE for a missing key', async () => {
   assert.equal(await ask('EVAL', withNil + REPLACE, '1', 'missing', 'version', 'value', ''), '0');
 });
 
-test('a write that NATS keeps refusing as a conflict or for room is retried with pauses', async (t) => {
+test('a write that NATS keeps rejecting (conflict, full) is retried with pauses', async (t) => {
   const nats = await NatsServers.start();
   t.after(() => nats.stop());
   let error;

@@ -70,7 +70,7 @@ function isOnDisk(folder, text) {
   return readdirSync(files).some((name) => readFileSync(path.join(files, name)).includes(text));
 }
 
-test('a completion is paid once, also in the next run, and its prompt is not stored', async (t) => {
+test('a completion is paid for once across runs, and its prompt is not stored', async (t) => {
   const { complete, generate, folder } = await start(t);
   const prompt = 'a private question '.repeat(500);
   assert.deepEqual(await Promise.all([complete(prompt), complete(prompt)]), [ANSWER, ANSWER]);
@@ -142,7 +142,7 @@ test('each upload gets its own transcript, and one above 1 MiB is stored', async
   assert.equal(server.prompts.length, 3);
 });
 
-test('a transcript that arrives after the timeout is paid once', async (t) => {
+test('a transcript that arrives after the timeout is paid for only once', async (t) => {
   const { transcribe } = await start(t, ["timeout: '30s'", 'timeout: file.waitMs']);
   const upload = (waitMs) => Object.assign(new File(['late'], 'upload.mp3'), { waitMs });
   const answer = deferred();

@@ -77,19 +77,20 @@ export function testSqlRules(newPlace) {
     assert.equal(await cacheOn(t, place.engine()).get('count'), 24);
   });
 
-  test('delete counts an entry as long as a guard, but no guard and no expired row', async (t) => {
+  test("delete is false for a load's guard row or an expired row, true for an entry", async (t) => {
     const place = await newPlace(t);
     const [cache, other] = [cacheOn(t, place.engine()), cacheOn(t, place.engine())];
     await cache.set('expired', 1);
     await place.sql(`UPDATE ${place.table} SET expires = 0`);
     assert.equal(await cache.delete('expired'), false);
+    // This entry has the same length as a guard row.
     await cache.set('entry', new Uint8Array(20));
     assert.deepEqual([await cache.delete('entry'), await cache.delete('entry')], [true, false]);
     assert.equal(await other.getOrSet('loading', () => cache.delete('loading')), false);
     assert.equal(await cache.has('loading'), false);
   });
 
-  test('keys and values are parameters', async (t) => {
+  test('keys and values are sent as SQL parameters', async (t) => {
     const place = await newPlace(t);
     const cache = cacheOn(t, place.engine());
     const texts = [`'; DROP TABLE ${place.table}; --`, '"}', '\\x00', '$1', '?', 'NULL', '%'];
@@ -163,7 +164,7 @@ function testFormat(newPlace) {
     assert.equal((await sql(`SELECT value FROM ${table}`))[0].value, 'theirs');
   });
 
-  test('the error for a table without the comment says to drop a restored one', async (t) => {
+  test('the error for a table without its SQL comment says to drop a restored one', async (t) => {
     const { engine, sql, table } = await newPlace(t);
     await sql(foreignTable(table));
     const cache = cacheOn(t, engine());
@@ -220,7 +221,7 @@ function testSweeps(newPlace) {
     });
   });
 
-  test('maxSize keeps the rows that were used last, including the markers of tags', async (t) => {
+  test('maxSize keeps the most recently used rows, including those of tag versions', async (t) => {
     letSweepsFinish(t);
     const place = await newPlace(t);
     // A sweep that falls 40 writes behind evicts rows that were read in the meantime.
@@ -238,7 +239,7 @@ function testSweeps(newPlace) {
     assert.deepEqual([...found.values()], [undefined, 100, 119]);
   });
 
-  test('maxSize keeps the marker of a namespace that only short scripts use', async (t) => {
+  test("maxSize keeps a namespace's version row if only short-lived caches use it", async (t) => {
     letSweepsFinish(t);
     const place = await newPlace(t);
     // No script checks the limit before its fifth write.

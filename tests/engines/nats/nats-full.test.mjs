@@ -67,7 +67,7 @@ for (const way of ['natsEngine', 'a gateway']) {
     }
   });
 
-  test(`${way}: only a write renews an old marker, and keeps its token and its TTL`, async (t) => {
+  test(`${way}: only a write renews a tag's version entry, keeping value and TTL`, async (t) => {
     const { open, read } = await place(t, way);
     const cache = open();
     await cache.set('long', 1, { tags: ['a'], ttl: '1d' });
@@ -104,7 +104,7 @@ for (const way of ['natsEngine', 'a gateway']) {
     assert.equal(await admin.has('old'), false);
   });
 
-  test(`${way}: near copies learn of the removal of what the bucket has dropped`, async (t) => {
+  test(`${way}: removing a key that the bucket has evicted drops its near copies`, async (t) => {
     const { options, open, read } = await place(t, way);
     const [{ DistributedCache }, older] = await Promise.all(
       ['cluster', 'nats'].map((entry) => loadReleased(FOURTH, entry)),

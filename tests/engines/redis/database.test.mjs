@@ -113,7 +113,7 @@ test('with types, a hit equals what Drizzle, pg and bson have returned', async (
   assert.deepEqual([hit.constructor, hit.rowCount, hit.rows], [Result, 1, miss.rows]);
 });
 
-test("with types, the cache can be Drizzle's own, which is given the results of pg", async (t) => {
+test("with types, the cache works as Drizzle's query cache, which stores pg results", async (t) => {
   const { cache, db } = open(t, { types }, (cache) => ({
     cache: { strategy: () => 'all', get: (key) => cache.get(key), put: (k, v) => cache.set(k, v) },
   }));
@@ -234,7 +234,7 @@ test("the guide's application shares entries, outlasts an outage and shuts down"
   for (const app of apps) assert.deepEqual(await app.stop(), [0, null]);
 });
 
-test("the guide's sessions outlast the cache's Redis, and reject without their own", async (t) => {
+test("the guide's sessions survive the loss of the cache's Redis, not of their own", async (t) => {
   const pair = await Promise.all([1, 2].map(() => RedisServers.start(PROGRAMS.redis)));
   t.after(() => Promise.all(pair.map((one) => one.stop())));
   const [forRows, forSessions] = pair.map((one) => one.servers[0]);

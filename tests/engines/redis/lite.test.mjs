@@ -55,7 +55,7 @@ test('cached functions and Keyv share their entries with the full entry', async 
   }
 });
 
-test('the full entry invalidates its pages', async (t) => {
+test('tidecache/cluster invalidates the routeCache responses of a lite cache', async (t) => {
   const [cache, other] = [open(t, lite), open(t, full)];
   const route = routeCache(cache, { tags: ['front'], ttl: '1h' });
   let runs = 0;
@@ -70,7 +70,7 @@ test('the full entry invalidates its pages', async (t) => {
   assert.deepEqual([await visit(), await visit()], ['run 2', 'run 2']);
 });
 
-test('a near copy lasts until the full entry writes', async (t) => {
+test('a near copy of a lite cache lasts until tidecache/cluster writes its key', async (t) => {
   const cache = open(t, lite, { near: new TTLCache(), consistency: 'one' });
   const other = open(t, full);
   await other.set('k', 'old');

@@ -39,7 +39,7 @@ async function oneMaster(t, replicas) {
 const countOf = async (server, section, pattern) =>
   Number(pattern.exec(await server.ask('INFO', section))?.[1] ?? 0);
 
-test('a cluster behind one address refuses the script once, and loads go on in steps', async (t) => {
+test('loads use separate commands after a Cluster rejects the multi-key script once', async (t) => {
   const [server] = await oneMaster(t, 0);
   const caches = Object.values(LIBRARIES).map(({ single }) => open(t, single(server.port)));
   const how = { tags: ['t'], staleIfError: '1h' };
@@ -97,7 +97,7 @@ test('hits go on while Redis pauses writes', async (t) => {
   }
 });
 
-test('a waiter asks only who holds the lease, between its attempts', async (t) => {
+test('between its attempts, a waiting client only polls the lease with GET', async (t) => {
   const redis = await RedisServers.start(PROGRAMS.redis);
   t.after(() => redis.stop());
   const [holder, made] = [0, 1].map(() => LIBRARIES.ioredis.single(redis.port));
@@ -114,7 +114,7 @@ test('a waiter asks only who holds the lease, between its attempts', async (t) =
   assert.equal(await answer, 'loaded');
 });
 
-test("with 'load', the time of a claim that fails is not taken from the loader", async (t) => {
+test("with 'load', a slow, failed lease request does not use up the loader's time", async (t) => {
   const redis = await RedisServers.start(PROGRAMS.redis);
   t.after(() => redis.stop());
   const made = LIBRARIES.ioredis.single(redis.port);

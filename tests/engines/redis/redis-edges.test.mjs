@@ -242,7 +242,7 @@ test('concurrent touches of a key share one read', async (t) => {
   assert.equal(read.mock.callCount(), 1);
 });
 
-test("touch leaves the decision about another program's value to the server", async (t) => {
+test('touch also sets the TTL of a value that another program has stored', async (t) => {
   await server.ask('SET', 'foreign:k', 'text');
   assert.equal(await open(t, 'ioredis', { prefix: 'foreign:' }).touch('k', '1h'), true);
   assert.ok(Number(await server.ask('PTTL', 'foreign:k')) > 0);

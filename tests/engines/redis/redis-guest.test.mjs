@@ -176,7 +176,7 @@ describe('in an outage the cache connects a client once', { concurrency: true },
     });
 
     if (name !== 'a Cluster of node-redis') {
-      test(`${name}, and the application's connect gets that attempt`, async (t) => {
+      test(`${name}, and the application's connect joins that attempt`, async (t) => {
         const { client } = await start(t);
         const storing = open(t, client).cache.set('k', 1);
         await client.connect();
@@ -186,7 +186,7 @@ describe('in an outage the cache connects a client once', { concurrency: true },
   }
 
   for (const [name, create] of Object.entries(CLIENTS)) {
-    test(`${name}, and names a login that the probes find refused`, async (t) => {
+    test(`${name}, and reports a wrong password once Redis is back`, async (t) => {
       const line = await TcpProxy.forTest(t, redis.port);
       const client = create(line.port, undefined, { username: 'app', password: 'wrong' });
       const { cache } = open(t, client, { whenUnavailable: 'fail' });
@@ -217,7 +217,7 @@ test('a probe of ioredis leaves no connection to a silent sentinel', async (t) =
   await until('its connection has ended', () => !asking.some(isOpen));
 });
 
-test("the application's first connect gets the cache's attempt; its second rejects", async (t) => {
+test("the application's first connect joins the cache's attempt; its second rejects", async (t) => {
   const clients = [nodeRedis(redis.port), ioredis(redis.port, null, { lazyConnect: true })];
   for (const client of clients) {
     await open(t, client).cache.set('k', 1);
@@ -339,7 +339,7 @@ for (const [name, create] of Object.entries(CLIENTS)) {
     });
   }
 
-  test(`${name}: the cache takes at most two of the ten listeners of an event`, async (t) => {
+  test(`${name}: the cache adds at most two listeners for each event of the client`, async (t) => {
     const client = create(redis.port);
     await open(t, client).cache.set('k', 1);
     for (const event of client.eventNames()) assert.ok(client.listenerCount(event) <= 2, event);

@@ -8,7 +8,7 @@ import { PROGRAMS, RedisServers } from '../../lib/servers/redis-servers.mjs';
 import { ENDLESS_TIMEOUT_MS, LONG_TIMEOUT_MS } from '../../lib/wait.mjs';
 import { newCache } from '../lib/caches.mjs';
 
-test('getOrSet ends with its value or a timeout, wherever a pause outlasts that', async (t) => {
+test('getOrSet resolves or times out, wherever a pause exceeds its timeout', async (t) => {
   const servers = await RedisServers.start(PROGRAMS.redis);
   const { client, end } = LIBRARIES.ioredis.single(servers.port);
   const cache = newCache({ engine: redisEngine({ client }), timeout: ENDLESS_TIMEOUT_MS });

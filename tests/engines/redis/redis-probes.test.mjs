@@ -111,7 +111,7 @@ test('an unresponsive connection is replaced although the first sentinel is dead
   });
 });
 
-test('reconnect keeps the connection that node-redis is asking its sentinels for', async (t) => {
+test('reconnect keeps a connection that node-redis is opening through Sentinel', async (t) => {
   const { sentinelLink } = await loadSource('cluster/engines/redis/node-redis.ts');
   const server = await RedisServers.start(PROGRAMS.redis);
   const monitor = `sentinel monitor main ${host} ${server.port} 1`;
@@ -161,7 +161,7 @@ async function behindRefusal(t, library) {
   return { cache, line, probes, server: redis.servers[0], old: line.openConnections[0] };
 }
 
-describe('where scripts need a key', { concurrency: true }, () => {
+describe('on a server that rejects Lua scripts without keys', { concurrency: true }, () => {
   for (const [name, library] of Object.entries(LIBRARIES)) {
     test(`${name}: an unresponsive connection is replaced`, async (t) => {
       const { cache, line, old } = await behindRefusal(t, library);

@@ -219,7 +219,7 @@ test('reads work on a server that does not support script flags', async () => {
   assert.equal(refused, 2, 'at the connection, and at the first read');
 });
 
-test('independent servers go on without one that pauses writes', async (t) => {
+test('a quorum of redisNode servers keeps working while one pauses writes', async (t) => {
   const nodes = all.map((one) =>
     newRedisNode({ client: clientOf('ioredis', one), prefix: 'three:', maxEntries: 64 }),
   );
@@ -233,7 +233,7 @@ test('independent servers go on without one that pauses writes', async (t) => {
   });
 });
 
-test('JSON is behind a header in Redis, and bare through a gateway', async () => {
+test('JSON has a binary header in Redis, and none when read through a gateway', async () => {
   const cache = cacheOf({ engine: redisEngine({ client: clientOf('ioredis') }), codec: jsonCodec });
   const [direct, through] = [clientOf('ioredis'), clientOf('ioredis', { port: gateway.respPort })];
   await cache.set('json', { name: 'Zoë' });

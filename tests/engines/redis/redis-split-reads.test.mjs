@@ -60,7 +60,7 @@ test('getOrSet also reads the tag markers of such a value from the master', asyn
   assert.equal(await cache.namespace('n').getOrSet('k', assert.fail, how), 'stored');
 });
 
-test('getOrSet stores a key that only the replica has, where a claim takes steps', async (t) => {
+test('without the claim script, getOrSet stores a key that only the replica has', async (t) => {
   await direct(t, replica).set('k', 'deleted');
   const isClaim = (command, keys) => isScript(command, keys) && keys === 3;
   const cache = await split(t, isGet, isClaim);

@@ -103,7 +103,7 @@ async function runPlain(t, api) {
   return { calls, held };
 }
 
-test('a program without the new options stores what 0.2.0 does, and sends no more', async (t) => {
+test('plain calls store the same data as 0.2.0, with only the listed extra reads', async (t) => {
   // No lease is renewed, however slow the machine is.
   t.mock.timers.enable({ apis: ['setInterval'] });
   const released = await runPlain(t, await releasedApi());

@@ -201,14 +201,14 @@ test('a shared read sees earlier writes, and each caller keeps its timeout and s
 for (const maxConnections of [1, 10]) {
   const engineOf = ({ pool }) => postgresEngine({ pool, maxConnections });
 
-  virtualTest(`maxConnections: reads share a statement after ${maxConnections}`, async () => {
+  virtualTest(`maxConnections ${maxConnections}: further reads share a statement`, async () => {
     const { cache, reads } = await setUp(() => 50, {}, engineOf);
     await inTurns(keysOf(maxConnections + 5), (key) => cache.get(key));
     const lengths = reads.map(({ length }) => length);
     assert.deepEqual(lengths, [...Array(maxConnections).fill(1), 5]);
   });
 
-  test(`maxConnections: a read sees earlier writes with ${maxConnections}`, () =>
+  test(`maxConnections ${maxConnections}: a read sees earlier writes`, () =>
     forSeeds(longer(1, 50), (random) => inVirtualTime(() => readAtRandom(random, engineOf))));
 }
 
@@ -225,7 +225,7 @@ const MISTAKES = {
 };
 
 for (const [mistake, [right, wrong]] of Object.entries(MISTAKES)) {
-  test(`the model finds it if ${mistake}`, async () => {
+  test(`the model detects the injected bug: ${mistake}`, async () => {
     const setup = ({ onLoad }) =>
       onLoad({ filter: /shared-reads\.ts$/ }, async ({ path }) => {
         const text = await readFile(path, 'utf8');

@@ -134,7 +134,7 @@ function markBodies(data) {
 }
 
 for (const [where, mark] of Object.entries({ ...MARKS, 'the bodies': markBodies })) {
-  test(`data of version 2 stays as it is in a browser, as ${where} say`, async () => {
+  test(`browser data of format version 2 is left unchanged (marked in ${where})`, async () => {
     const data = JSON.parse(readFileSync(stored(RELEASES[0], 'browser.json'), 'utf8'));
     mark(data);
     const page = await pages.open();

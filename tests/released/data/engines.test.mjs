@@ -73,7 +73,7 @@ for (const release of RELEASES) {
   });
 }
 
-test('an entry of a newer version is refused, and neither a load nor a condition replaces it', async (t) => {
+test('reads reject an entry in a newer format, and loads and conditions keep it', async (t) => {
   const servers = await RedisServers.start(PROGRAMS.redis);
   t.after(() => servers.stop());
   const client = createClient({ url: `redis://127.0.0.1:${servers.port}` });

@@ -33,7 +33,7 @@ for (const release of ends(RELEASES)) {
 }
 
 for (const release of since('0.3.0')) {
-  test(`responses open beside the hints of ${release}, whose uses count`, async () => {
+  test(`the eviction hints of ${release} are read, and protect the entries it used`, async () => {
     const data = JSON.parse(readFileSync(stored(release, 'browser-hints.json'), 'utf8'));
     const page = await pages.open();
     await page.evaluate(async (data) => (await import('/tools.js')).writeAll(data), data);

@@ -46,7 +46,7 @@ for (const release of ends(RELEASES)) {
 }
 
 for (const [release, old] of released) {
-  test(`${release} finds all after a close, and nothing after a clear`, async () => {
+  test(`${release} reads all entries after a close, and none after a clear`, async () => {
     const name = newFile();
     const cache = today(name);
     await fillUp(cache);

@@ -57,7 +57,7 @@ describe('future protocol versions', { concurrency: true }, () => {
     CacheNode: startScript,
     'tidecache-node': startNative,
   })) {
-    test(`${kind} tells a newer client both versions, and goes on with an older one`, async (t) => {
+    test(`${kind} rejects a newer protocol with both versions, then accepts its own`, async (t) => {
       const node = await start({});
       t.after(() => node.end());
       const talker = await WAYS['a WebSocket'](node, {});

@@ -275,7 +275,7 @@ test('a write that times out behind a lock never arrives, and its delete follows
   assert.deepEqual([...found.values()], [undefined, undefined, undefined]);
 });
 
-test('a long run of calls lets the event loop turn', async (t) => {
+test('a long series of calls does not block the event loop', async (t) => {
   const cache = cacheOn(t, newPlace(t).engine());
   await cache.connect();
   const setting = turn().then(() => cache.set('k', 1));
@@ -319,7 +319,7 @@ test('an awaited write survives a kill', async (t) => {
   assert.equal(await cacheOn(t, engine()).get('last'), 'awaited');
 });
 
-test('the adapters close the cursor that an own keys opens, which would block writes', async () => {
+test('the adapters close the cursor of a custom keys(), which would block writes', async () => {
   const db = OPENERS['better-sqlite3'](':memory:');
   db.exec('CREATE TABLE entries (key, value)');
   const names = db.prepare('SELECT key FROM entries').pluck();
