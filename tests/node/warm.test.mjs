@@ -105,7 +105,7 @@ test('the limits of the next start apply to what was saved', async (t) => {
   assert.ok(ttl.slice(1) > 3000 && ttl.slice(1) <= 3601, ttl);
 });
 
-test('a node restarted with a lower max_ttl rejects writes older than the saved ones', async (t) => {
+test('a node restarted with a lower max_ttl rejects writes older than saved ones', async (t) => {
   const { start } = place(t);
   const put = async (native, key, ms) => {
     const client = await Client.open(native.ws);
