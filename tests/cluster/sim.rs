@@ -228,7 +228,8 @@ fn version_floors_for_evicted_keys_cost_few_hits_and_extra_messages() {
     }
 }
 
-/// The reason for the default policy. A long search prints a table of docs/benchmarks-details.md.
+/// Justifies the default policy. With `LONG_SEARCHES=1`, it prints the data for a table in
+/// docs/benchmarks-details.md.
 #[test]
 fn no_policy_for_popular_keys_causes_fewer_replica_disagreements_than_the_default() {
     use PolicyKind::{Adaptive, Lru, Sieve, WTinyLfu};

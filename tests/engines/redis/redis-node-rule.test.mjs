@@ -151,7 +151,7 @@ async function compare(random, kind, library) {
   let { wall } = first;
   for (let round = 0; round < 250; round++) {
     const list = Array.from({ length: 1 + random.below(6) }, () => draw.command(wall));
-    // A lease may be over by the next round, but not within its frame.
+    // Sometimes request a lease again in the same frame, where the first one cannot have expired.
     const [name, key] = list.at(-1);
     if (name === 'TC.LEASE' && random.happens(0.3)) list.push([name, key, '3', '40']);
     const { frame, bytes } = await ask(...list);

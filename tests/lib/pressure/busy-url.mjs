@@ -23,8 +23,9 @@ const says = (control, fields) => ({ fields: { 'cache-control': control, ...fiel
 const MINUTE = says('max-age=60');
 
 /**
- * The kinds of URLs. Responses have the `status`, the `fields` and the `validator`, by default an
- * `ETag`. Calls have the mode `cache` and the `headers` for their number.
+ * The scenarios, by name. `status`, `fields` and `validator` (by default an `ETag`) define the
+ * response. `cache` is the cache mode of the requests, and `headers(n)` returns the headers of the
+ * nth request.
  */
 export const KINDS = {
   'no headers': { validator: null },

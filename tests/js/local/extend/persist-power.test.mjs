@@ -101,7 +101,8 @@ for (const [failing, code, isReported] of [
   });
 }
 
-// tests/package/install-yarn.test.mjs has the real Yarn.
+// The first case imitates Yarn's Plug'n'Play, whose `sync` throws an error without a code.
+// tests/package/install-yarn.test.mjs tests with Yarn itself.
 for (const [message, code] of [['Method not implemented.'], ['the disk has failed', 'EIO']]) {
   const isStored = code === undefined;
   const outcome = isStored ? 'is skipped' : 'fails the write';
