@@ -92,7 +92,12 @@ fn a_queued_write_is_not_sent_to_a_node_whose_handshake_has_a_lower_ttl_limit() 
 /// A version counts as too far ahead beyond twice the drift.
 #[test]
 fn the_allowed_clock_drift_is_the_median_of_the_nodes() {
-    for drifts in [[500, 60_000, 500], [60_000, 500, 500], [60_000, 500, 60_000]] {
+    for (drifts, is_allowed) in [
+        ([500, 60_000, 500], false),
+        ([500, 500, 60_000], false),
+        ([60_000, 500, 60_000], true),
+        ([60_000, 60_000, 500], true),
+    ] {
         let mut alone = Alone::new(3, 0);
         for (node, max_drift_ms) in (0..).zip(drifts) {
             let (epoch, wall_ms, max_ttl_ms, max_op_ms, floor_ms) = (1, WALL_MS, DAY_MS, 5_000, 0);
@@ -104,6 +109,6 @@ fn the_allowed_clock_drift_is_the_median_of_the_nodes() {
         alone.get(1, Consistency::All);
         (0..3).for_each(|node| alone.answer_last(node, held(10_000)));
         let is_hit = matches!(alone.done[..], [(1, Outcome::Hit(_))]);
-        assert_eq!(is_hit, drifts[2] == 60_000, "{drifts:?}: {:?}", alone.done);
+        assert_eq!(is_hit, is_allowed, "{drifts:?}: {:?}", alone.done);
     }
 }

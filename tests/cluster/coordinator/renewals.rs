@@ -161,6 +161,7 @@ fn a_late_answer_to_the_read_of_a_renewal_does_not_count_for_its_write() {
     assert_eq!(alone.count(Purpose::Write), 3);
     assert_eq!(alone.coordinator.load()[1], 3, "it waits only for the three writes");
     alone.handle(Input::Reply { node: late, id: late_read, reply: held(0) });
+    assert_eq!(alone.coordinator.load()[1], 3);
     alone.answer_write(first, Reply::Applied);
     alone.answer_write(late, Reply::Applied);
     assert_eq!(alone.coordinator.load()[1], 1);
