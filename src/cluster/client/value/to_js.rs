@@ -161,7 +161,7 @@ impl Creator<'_> {
     }
 
     /// Whether an object has a name that is an index far beyond its number of properties.
-    /// Never true for a sparse array, whose indexes are no strings, and whose length would change.
+    /// Never true for a sparse array, whose indexes are not strings, and whose length would change.
     fn has_far_index(&self, pairs: Span) -> bool {
         let names = self.graph.links(pairs).iter().step_by(2);
         // No index is longer. Parsing a long name for each object would take quadratic time.
