@@ -2,10 +2,9 @@ use alloc::vec;
 use core::time::Duration;
 
 use super::super::config::{Config, NodeConfig};
-use super::super::event::{Action, ClientRequest, Output};
+use super::super::event::{Action, Cause, ClientRequest, Error, Outcome, Output};
 use super::*;
 use crate::cluster::wire::{Encoder, Protocol, Version};
-use crate::cluster::{Cause, Error, Outcome};
 use crate::time::Instant;
 
 const NOW: Now = Now { instant: Instant::ORIGIN, wall_ms: 1_700_000_000_000 };
