@@ -148,6 +148,18 @@ function testHono(name) {
     const { fields } = await site.get();
     assert.match(fields['cache-status'], name.endsWith('routeCache') ? /hit;ttl=5$/ : /miss/);
   });
+
+  test('a page is stored although one long task delays its head beyond 500 ms', async (t) => {
+    const site = await siteInExpress(t, name, [logger()], greeting(PUBLIC));
+    site.beforeSend = async () => {
+      site.beforeSend = undefined;
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 550);
+      // The timers that became due during the task run between these two turns.
+      await setImmediate();
+      await setImmediate();
+    };
+    assert.equal(await runsOfThree(site), 1);
+  });
 }
 
 /** Each sends a request of Ada that can cause a background request. */
