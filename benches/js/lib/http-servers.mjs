@@ -13,8 +13,6 @@ export const versionIn = (folder) =>
 const CONNECTIONS = 16;
 const WARM_UP_ROUNDS = 5;
 const REQUESTS = 2_000;
-/** The `--before` build gets fewer requests, since each may take ten times as long. */
-const REQUESTS_BEFORE = 400;
 
 /** The headers of a browser's request. */
 export const BROWSER = {
@@ -80,7 +78,7 @@ export class Server {
   }
 
   async run(cell) {
-    const count = this.who === 'before' ? REQUESTS_BEFORE : (cell.requests ?? REQUESTS);
+    const count = cell.requests ?? REQUESTS;
     let [sent, hits] = [0, 0];
     const send = async () => {
       while (sent++ < count) if (await this.#isHit(cell)) hits += 1;
