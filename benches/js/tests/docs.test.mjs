@@ -85,9 +85,8 @@ test('a table names its Node version if the part ran in another one', async (con
   }
 });
 
-test('both pages name the same build, and only the line below a table names another', () => {
-  const buildsIn = (page) =>
-    page.replaceAll(/^`--only [^]*?\n\n/gm, '').match(/\bbuild\s[0-9a-f]{12}\b/g);
+test('the benchmarks are from one build, which each page names once', () => {
+  const buildsIn = (page) => page.match(/\bbuild\s[0-9a-f]{12}\b/g);
   assert.equal(buildsIn(summaryPage).length, 1);
   assert.deepEqual(buildsIn(detailsPage), buildsIn(summaryPage));
 });
