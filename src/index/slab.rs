@@ -146,14 +146,14 @@ impl<T: Moment> Slab<T> {
 
     /// Rebuilds the free list from the slots below `bound`, lowest first, and drops the free slots
     /// at the end, so that a sparse slab becomes dense over time. O(n); `claim` repeats it without
-    /// a bound when the list runs out.
+    /// a bound when the list runs out. That drops no slot, since a policy may still have it queued.
     pub fn rebuild_free_list(&mut self, bound: u32) {
         (self.bound, self.free) = (bound, NO_SLOT);
         for slot in (0..self.extent()).rev() {
             if self.mark(slot) != FREE {
                 continue;
             }
-            if slot + 1 == self.extent() {
+            if slot + 1 == self.extent() && bound != NO_SLOT {
                 self.records.pop();
             } else if slot < bound {
                 self.records[slot as usize].link_or_hash = self.free;

@@ -215,6 +215,31 @@ fn one_heavy_entry_may_cost_many_light_ones() {
     assert_eq!(cache.weight(), 9);
 }
 
+/// The first eviction compacts the table and queues the slot of `79`, which is then removed. The
+/// light entries use up the compacted part, so the table's free list is rebuilt.
+#[test]
+fn lru_and_fifo_evict_in_order_after_the_cache_has_shrunk_and_grown_again() {
+    for kind in [Lru, Fifo] {
+        let (mut cache, evicted) = cache(CacheBuilder::new().policy(kind).max_weight(100));
+        for key in 0..80 {
+            cache.insert(key.to_string(), 1);
+        }
+        for key in 2..79 {
+            cache.remove(&key.to_string());
+        }
+        cache.insert("heavy".to_owned(), 98);
+        for key in ["heavy", "1", "79"] {
+            assert!(cache.remove(key));
+        }
+        for key in 'a'..='k' {
+            cache.insert(key.to_string(), 1);
+        }
+        assert!(cache.insert("heavy".to_owned(), 92));
+        assert_eq!(*evicted.lock().unwrap(), ["0", "a", "b", "c"], "{kind:?}");
+        cache.validate();
+    }
+}
+
 /// Runs a script on a cache with a capacity of `entries`, and returns the evicted keys.
 fn victims(kind: PolicyKind, entries: usize, script: &str) -> String {
     let (mut cache, evicted) = cache(CacheBuilder::new().policy(kind).max_entries(entries));
