@@ -13,9 +13,9 @@
 //! Cost: amortised O(1) for each victim, hit and release. In large tables the longest pause is also
 //! bounded: a batch of [`BATCH`] slots is sorted, and 16 records are read for each of them, unless
 //! marks are so uneven that a bucket is larger. A scan reads every record twice, also those of free
-//! slots: 32 MB for a million. When fewer than one slot in eight is in use, the entries are moved
-//! together and the rest of the table is freed. Memory: at most 4 bytes an entry, and 16 for each
-//! slot of a batch.
+//! slots: 32 MB for a million. When fewer than one slot in eight is in use, new entries get the
+//! lowest slots and the free slots at the end are dropped. Memory: at most 4 bytes an entry, and 16
+//! for each slot of a batch.
 
 mod scan;
 mod sort;
