@@ -4,7 +4,7 @@ import { describe, test } from 'node:test';
 
 import { WebSocket } from 'ws';
 
-import { LONG_TIMEOUT_MS } from '../../lib/wait.mjs';
+import { letTimePass, LONG_TIMEOUT_MS, until } from '../../lib/wait.mjs';
 import { ENGINE_CALLS, FETCH_CALLS, NEAR_CALLS, NODE_CALLS } from '../0.1.0/wire/calls.mjs';
 import { today } from './lib/packages.mjs';
 import { RecordedNode } from './lib/recorded-node.mjs';
@@ -27,13 +27,29 @@ const attempt = async (work) => {
   }
 };
 
+/** A load that fails after this long leaves a note, as any load may on a busy machine. */
+const SLOW_LOAD_MS = 30;
+
+/** A call that has no recording, since 0.1.0 left no notes. Its other commands are recorded. */
+const SLOW_FAILURE = [
+  "getOrSet('broken', slow loader that throws)",
+  async ({ cache, node }) => {
+    const notes = node.notes;
+    const loader = () => letTimePass(SLOW_LOAD_MS).then(() => Promise.reject(new Error('no')));
+    const result = await attempt(() => cache.getOrSet('broken', loader));
+    await until('the note arrives', () => node.notes > notes || node.unknown.length > 0);
+    return result;
+  },
+  'Error: no',
+];
+
 /** For each recording, the calls to make and a function that creates the client. */
 const CLIENTS = {
-  client: [NODE_CALLS, ({ url }) => ofNodes(url)],
+  client: [[...NODE_CALLS, SLOW_FAILURE], ({ url }) => ofNodes(url)],
   near: [NEAR_CALLS, ({ url }, near) => ofNodes(url, { near })],
-  fetch: [FETCH_CALLS, ({ http }) => ofNodes(http)],
+  fetch: [[...FETCH_CALLS, SLOW_FAILURE], ({ http }) => ofNodes(http)],
   gateway: [
-    ENGINE_CALLS,
+    [...ENGINE_CALLS, SLOW_FAILURE],
     ({ url }, near) =>
       new DistributedCache({ engine: redisEngine({ url, WebSocket }), near, ...SHARED }),
   ],
@@ -52,7 +68,7 @@ describe("today's clients work with nodes and gateways of 0.1.0", { concurrency:
       });
       for (const [call, run, expected] of calls) {
         node.begin(call);
-        const result = await attempt(() => run({ cache, near, other: () => node.other() }));
+        const result = await attempt(() => run({ cache, near, node, other: () => node.other() }));
         assert.deepEqual(
           { result, 'what nodes of 0.1.0 do not know': node.unknown },
           { result: expected, 'what nodes of 0.1.0 do not know': [] },

@@ -1,6 +1,6 @@
 /**
  * A mock of a released node or gateway, based on a recording. It gives the recorded replies to the
- * recorded commands, and treats all other commands as unknown.
+ * recorded commands. It also accepts the notes of loads, and treats all other commands as unknown.
  */
 import { once } from 'node:events';
 import http from 'node:http';
@@ -16,6 +16,16 @@ const FRAMES_TYPE = 'application/vnd.tidecache.resp3';
 /** What nodes of 0.1.0 answer to a command that they do not know. */
 const UNKNOWN = { answer: '-ERR unknown command\r\n', pushes: [] };
 
+/**
+ * The shapes of the write by which a slow load notes that it has stored nothing, with the replies
+ * of a node and of a gateway. Clients of 0.1.0 wrote no notes, but for its nodes this is a `set`.
+ */
+const NOTE_WRITES = new Map([
+  ['*6\r\n$6\r\nTC.PUT\r\n‹note›$16\r\n‹version›\r\n$13\r\n‹time›\r\n$1\r\n0\r\n', '+OK\r\n'],
+  ['*4\r\n$8\r\nTC.STORE\r\n‹note›\xff\x01\0\0‹version›\x02\r\n$4\r\n2000\r\n', ':1\r\n'],
+]);
+const NOTE_KEY = /\$30\r\n\xef\xbf\xbftidecache:e[\da-f]{16}\r\n/;
+
 /** Matches the maximum timeout in a handshake reply, which was a setting of the recorded node. */
 const MAX_TIMEOUT = /(?<=^\*\d+\r\n\+hello\r\n(?::[^\r]+\r\n){4}:)\d+/;
 
@@ -23,6 +33,8 @@ const MAX_TIMEOUT = /(?<=^\*\d+\r\n\+hello\r\n(?::[^\r]+\r\n){4}:)\d+/;
 export class RecordedNode {
   /** The commands that it received and has no recording of, one line each. */
   unknown = [];
+  /** How many notes of loads it has received. */
+  notes = 0;
   /** The name of the client call in progress. */
   #call;
   #said;
@@ -97,6 +109,11 @@ export class RecordedNode {
     if (/^\*\d+\r\n\$8\r\nTC\.NODES\r\n/.test(command)) return UNKNOWN;
     const parts = [];
     const shape = shapeOf(named(command, (kind, part) => (parts.push(part), kind)));
+    const noted = NOTE_WRITES.get(shape.replace(NOTE_KEY, '‹note›'));
+    if (noted !== undefined) {
+      this.notes++;
+      return { answer: noted, pushes: [] };
+    }
     const alike = this.#said.filter((one) => one.kind === '>' && one.shape === shape);
     const found =
       alike.find(({ call, isPlayed }) => call === this.#call && !isPlayed) ??
