@@ -63,7 +63,8 @@ fn hear(
             }
         }
         assert!(part.is_empty(), "all is taken before more is asked for");
-        assert!(decoder.bytes() <= (13 * arrived + 64).min(DECODER_BYTES_MAX));
+        // `paid` in tests/cluster/wire/feed.rs explains the factor.
+        assert!(decoder.bytes() <= (18 * arrived + 64).min(DECODER_BYTES_MAX));
     }
     (values, decoder.finish())
 }

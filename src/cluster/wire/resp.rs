@@ -4,8 +4,8 @@
 //! A message that is complete in the input is borrowed from there: nothing is copied, and only the
 //! list of elements may allocate (16 bytes for each, in memory that is reused). Of an incomplete
 //! message the decoder stores the part received so far, and later adds only the missing bytes. So
-//! it holds at most [`DECODER_BYTES_MAX`](super::limits::DECODER_BYTES_MAX), and at most twice what
-//! was received, whatever lengths the message declares. Each byte is read once.
+//! it holds at most [`DECODER_BYTES_MAX`](super::limits::DECODER_BYTES_MAX), and its buffer is at
+//! most twice what was received, whatever lengths the message declares. Each byte is read once.
 //!
 //! Attributes are ignored, as the specification allows. Streamed strings and aggregates, which no
 //! server sends, are refused. The three kinds of null are equal. A server's decoder accepts only

@@ -44,10 +44,10 @@ pub(crate) fn feed(mut decoder: Decoder, parts: &[&[u8]]) -> Heard {
 }
 
 /// Checks that a decoder's memory is bounded by the `arrived` bytes. The bound allows for the bytes
-/// themselves, spare capacity, and 16 bytes for each element, which takes at least 3 bytes of
-/// input.
+/// themselves and 16 bytes for each element, and doubles both for spare capacity. The shortest
+/// element is a word of an inline command, with 2 bytes of input.
 pub(crate) fn paid(decoder: &Decoder, arrived: usize) {
-    assert!(decoder.bytes() <= 13 * arrived + 64, "{} for {arrived}", decoder.bytes());
+    assert!(decoder.bytes() <= 18 * arrived + 64, "{} for {arrived}", decoder.bytes());
     assert!(decoder.bytes() <= DECODER_BYTES_MAX, "{} for {arrived}", decoder.bytes());
 }
 

@@ -89,6 +89,17 @@ fn a_declared_length_allocates_no_memory() {
 }
 
 #[test]
+fn the_memory_for_an_inline_command_of_short_words_is_proportional_to_its_length() {
+    // With a power of two, the list of elements has just doubled.
+    for words in [1, 16, 1024, ARGUMENTS_MAX] {
+        let line = format!("{}a\n", "a ".repeat(words - 1));
+        let mut decoder = Decoder::of_commands();
+        assert!(matches!(decoder.decode(&mut line.as_bytes()), Ok(Some(_))), "{words} words");
+        paid(&decoder, line.len());
+    }
+}
+
+#[test]
 fn aggregates_nest_as_deep_as_the_limit_and_no_deeper() {
     let nested = |depth| [b"*1\r\n".repeat(depth), b":1\r\n".to_vec()].concat();
     assert_eq!(feed(Decoder::of_replies(), &[&nested(DEPTH_MAX)]).end, Ok(()));
