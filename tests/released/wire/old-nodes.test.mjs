@@ -27,7 +27,7 @@ const attempt = async (work) => {
   }
 };
 
-/** A load that fails after this long leaves a note, as any load may on a busy machine. */
+/** Longer than `NOTED_LOAD_MS_MIN`, so the failed load leaves a note. */
 const SLOW_LOAD_MS = 30;
 
 /** A call that has no recording, since 0.1.0 left no notes. Its other commands are recorded. */

@@ -17,8 +17,8 @@ const FRAMES_TYPE = 'application/vnd.tidecache.resp3';
 const UNKNOWN = { answer: '-ERR unknown command\r\n', pushes: [] };
 
 /**
- * The shapes of the write by which a slow load notes that it has stored nothing, with the replies
- * of a node and of a gateway. Clients of 0.1.0 wrote no notes, but for its nodes this is a `set`.
+ * The commands that store a note after a slow load fails, with the replies of a node and a gateway.
+ * The recordings have none, but nodes of 0.1.0 treat them as ordinary writes.
  */
 const NOTE_WRITES = new Map([
   ['*6\r\n$6\r\nTC.PUT\r\n‹note›$16\r\n‹version›\r\n$13\r\n‹time›\r\n$1\r\n0\r\n', '+OK\r\n'],
@@ -26,12 +26,16 @@ const NOTE_WRITES = new Map([
 ]);
 const NOTE_KEY = /\$30\r\n\xef\xbf\xbftidecache:e[\da-f]{16}\r\n/;
 
-/** Matches the maximum timeout in a handshake reply, which was a setting of the recorded node. */
-const MAX_TIMEOUT = /(?<=^\*\d+\r\n\+hello\r\n(?::[^\r]+\r\n){4}:)\d+/;
+/**
+ * Matches the maximum timeout and the maximum clock drift in a handshake reply. Both were settings
+ * of the recorded node. The mock raises them, since a pause during the handshake puts the client's
+ * clock ahead, and the mock cannot reject an early write as a real node does.
+ */
+const TIME_LIMITS = /(?<=^\*\d+\r\n\+hello\r\n(?::[^\r]+\r\n){4,5}:)\d+/g;
 
 /** A server that replays the replies of a recorded node. */
 export class RecordedNode {
-  /** The commands that it received and has no recording of, one line each. */
+  /** The unknown commands that it has received, one line each. */
   unknown = [];
   /** How many notes of loads it has received. */
   notes = 0;
@@ -140,7 +144,7 @@ export class RecordedNode {
 function exchanges({ call, messages }) {
   const all = [];
   for (const { kind, text } of messages) {
-    if (kind === '<') all.at(-1).answer = text.replace(MAX_TIMEOUT, LONG_TIMEOUT_MS);
+    if (kind === '<') all.at(-1).answer = text.replace(TIME_LIMITS, LONG_TIMEOUT_MS);
     else if (kind === '^') all.at(-1).pushes.push(text);
     else {
       const names = [...text.matchAll(/‹([^›]+)›/g)].map(([, name]) => name);
@@ -171,9 +175,11 @@ function ownOf(name, text) {
       return `${Date.now()}`;
     case 'left':
       return '59999';
-    case 'version':
-      // A push has a current version. Any other version is older than all that is written now.
-      return Buffer.from(version(text.startsWith('>') ? Date.now() : 1)).toString('latin1');
+    case 'version': {
+      // A push is newer than the client's writes, even if its clock is ahead. The others are older.
+      const ms = text.startsWith('>') ? Date.now() + LONG_TIMEOUT_MS : 1;
+      return Buffer.from(version(ms)).toString('latin1');
+    }
     case 'release':
       return '$5\r\n7.0.0';
     case 'server':
