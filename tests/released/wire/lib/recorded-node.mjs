@@ -31,7 +31,9 @@ const NOTE_KEY = /\$30\r\n\xef\xbf\xbftidecache:e[\da-f]{16}\r\n/;
  * of the recorded node. The mock raises them, since a pause during the handshake puts the client's
  * clock ahead, and the mock cannot reject an early write as a real node does.
  */
-const TIME_LIMITS = /(?<=^\*\d+\r\n\+hello\r\n(?::[^\r]+\r\n){4,5}:)\d+/g;
+const TIME_LIMITS = /(?<=^\*\d+\r\n\+hello\r\n(?::[^\r]+\r\n){4}:)\d+\r\n:\d+/;
+const DRIFT_MS = LONG_TIMEOUT_MS / 2;
+const RAISED_LIMITS = `${LONG_TIMEOUT_MS}\r\n:${DRIFT_MS}`;
 
 /** A server that replays the replies of a recorded node. */
 export class RecordedNode {
@@ -144,7 +146,7 @@ export class RecordedNode {
 function exchanges({ call, messages }) {
   const all = [];
   for (const { kind, text } of messages) {
-    if (kind === '<') all.at(-1).answer = text.replace(TIME_LIMITS, LONG_TIMEOUT_MS);
+    if (kind === '<') all.at(-1).answer = text.replace(TIME_LIMITS, RAISED_LIMITS);
     else if (kind === '^') all.at(-1).pushes.push(text);
     else {
       const names = [...text.matchAll(/‹([^›]+)›/g)].map(([, name]) => name);
@@ -177,7 +179,7 @@ function ownOf(name, text) {
       return '59999';
     case 'version': {
       // A push is newer than the client's writes, even if its clock is ahead. The others are older.
-      const ms = text.startsWith('>') ? Date.now() + LONG_TIMEOUT_MS : 1;
+      const ms = text.startsWith('>') ? Date.now() + DRIFT_MS : 1;
       return Buffer.from(version(ms)).toString('latin1');
     }
     case 'release':
