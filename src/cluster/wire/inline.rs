@@ -11,7 +11,7 @@ use super::frame::{Element, TextSpan};
 use super::limits::ARGUMENTS_MAX;
 
 /// Appends the words of `line` to `out`, and an array element with one element per word to
-/// `tokens`. Allocates at most the length of the line and 16 bytes for each word.
+/// `tokens`. They take at most the line's length and 16 bytes per element, plus spare capacity.
 pub(super) fn split(
     line: &[u8],
     out: &mut Vec<u8>,
