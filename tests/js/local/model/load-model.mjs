@@ -12,7 +12,7 @@ const MINUTE = 60_000;
 const keptMs = ({ timeout = Infinity, continueAfterTimeout }) =>
   continueAfterTimeout ? Infinity : timeout;
 
-/** Returns when a run is overdue; see "Loads that hang" in docs/caching/timeouts.md. */
+/** Returns when a run is overdue; see `continueAfterTimeout` and docs/caching/timeouts.md. */
 function overdueAt({ options, begun, backgroundAt, earlier }) {
   const { timeout, continueAfterTimeout } = options;
   const at =

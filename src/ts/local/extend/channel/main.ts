@@ -31,6 +31,10 @@ export interface ChannelOptions {
 /**
  * Returns a `channel` option for tabs, workers and threads. Caches with the same `name` in an
  * origin or a process receive each other's changes.
+ *
+ * A new cache drops a stored entry if the others have removed it since it was set, or in the same
+ * millisecond. After `expire`, the others drop the key from memory, but its stale value stays in
+ * IndexedDB.
  */
 export function broadcast(name: string, options?: ChannelOptions): Attachable {
   readString(name, 'name');

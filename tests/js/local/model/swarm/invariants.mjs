@@ -146,7 +146,7 @@ function checkEntry(world, name, entry, actual, isUndecided) {
 
 /**
  * Whether an open iterator may miss or repeat an entry. `entries`: those "added or removed
- * meanwhile may be missing". in-memory.md: it "may skip or repeat" those that a batch rewrites.
+ * meanwhile may be missing". Those that a batch rewrites "may be skipped or repeated".
  */
 function mayHaveMoved({ model, reports, has }, name) {
   if (model.step.isMixed || model.step.batch.includes(name)) return true;

@@ -109,7 +109,7 @@ function continueWithCopy(store) {
 /** All entries come back. persistence.md: "An evicted entry may come back after a restart." */
 function expectRestart({ model, has }) {
   const restored = { source: 'load', version: undefined };
-  // persistence.md: a new cache drops an entry "if the others have removed it since it was set, or
+  // `broadcast`: a new cache drops an entry "if the others have removed it since it was set, or
   // in the same millisecond".
   const mayBeRemoved = (name, entry) => has.channel && model.isRemovedSinceSet(name, entry);
   model.step.removals.push(['invalidated', mayBeRemoved]);

@@ -158,7 +158,7 @@ export class Model {
     return this.#removed.some(([at, matches]) => at >= entry.setAt && matches(name, entry));
   }
 
-  /** loading.md: if a running loader adds a tag, calls of its key may "share one more" load. */
+  /** `setOptions`: if a running loader adds a tag, calls of its key may wait for one more load. */
   mayRepeat(name) {
     return this.loads.some((load) => load.name === name && load.addsTags);
   }
@@ -195,7 +195,7 @@ export class Model {
     }
   }
 
-  /** loading.md: a late call "counts as two lookups". The second may restart a sliding TTL. */
+  /** `setOptions`: a late call "counts as two lookups". The second may restart a sliding TTL. */
   #allowSecondLookups() {
     for (const name of this.lateCalls.flatMap(({ names }) => names)) {
       if (this.fresh(name)?.slide) this.amend(name, { hasUnknownTtl: true });
