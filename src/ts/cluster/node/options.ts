@@ -18,6 +18,9 @@ export interface CacheNodeOptions {
   /**
    * The ids of all nodes of the set, as clients have them: such as `'cache-0.cache:7070'`, or the
    * `id` in the clients' options. Clients with other ids are rejected.
+   *
+   * The order does not matter. The list is not checked for a client whose token may not write every
+   * key.
    * @defaultValue the ids of the first client, as long as a client with the same ids is connected;
    * others are rejected if they assign keys to other nodes
    */
@@ -53,6 +56,8 @@ export interface CacheNodeOptions {
   /**
    * How far two clocks of the cluster may be apart: milliseconds, or a string such as `'1s'`, up to
    * a minute.
+   *
+   * Keep the clients' `timeout` above it, or a write can fail right after a `clear`.
    * @defaultValue `'500ms'`
    */
   maxDrift?: Duration;

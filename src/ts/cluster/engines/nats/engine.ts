@@ -47,7 +47,13 @@ export interface NatsServerOptions extends NatsBucketOptions {
  * Options of an engine that uses the application's connection and never closes or reconnects it.
  */
 export interface NatsConnectionOptions extends NatsBucketOptions {
-  /** The result of `wsconnect`, or of `connect` of `@nats-io/transport-node`. */
+  /**
+   * The result of `wsconnect`, or of `connect` of `@nats-io/transport-node`.
+   *
+   * By default, that client needs four to six minutes to notice a dead connection. With the options
+   * `pingInterval: 5000`, `maxPingOut: 2`, `timeout: 5000` and `maxReconnectAttempts: -1`, it needs
+   * 10 to 15 seconds.
+   */
   readonly connection: NatsConnection;
 }
 
