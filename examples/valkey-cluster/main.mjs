@@ -53,7 +53,7 @@ async function share(cache, other) {
   begin(
     'Two processes share what three masters hold',
     'const engine = redisEngine({ client: createCluster({ rootNodes }) });\n' +
-      'const cache = new DistributedCache({ engine, near: new TTLCache({ maxSize: 1000 }) });',
+      'const cache = new DistributedCache({ engine });',
   );
   await cache.setMany(KEYS.map((key) => [key, { key }]));
   for (const port of cluster.ports) {
@@ -71,7 +71,8 @@ async function share(cache, other) {
 async function keepNear(cache, other) {
   begin(
     'Near copies, dropped when anybody writes',
-    "cache.get('ada', undefined, { consistency: 'one' })",
+    'const cache = new DistributedCache({ engine, near: new TTLCache({ maxSize: 1000 }) });\n' +
+      "cache.get('ada', undefined, { consistency: 'one' })",
   );
   const near = () => cache.get('ada', undefined, { consistency: 'one' });
   for (let at = 0; at < 100; at++) await near();
