@@ -4,7 +4,7 @@
 //! node. A request may fail only if it had trouble with more replicas than G4 tolerates. Trouble
 //! outlasts its fault, because a link needs a new greeting, and the other nodes' clocks have to
 //! reach a version that was drawn above a floor. `docs/nodes/quorum-cluster.md`, which the quotes
-//! below are from too, counts neither node as up: it is "`suspect` while it is connecting", and "A
+//! below are from too, counts neither node as up: it is `suspect` while it is connecting, and "A
 //! node whose clock is too far off can refuse writes. It then counts as `down`".
 
 use tidecache::internals::cluster::{Action, Cause, Consistency, Error, Outcome, QuorumError};
