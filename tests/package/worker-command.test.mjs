@@ -8,6 +8,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, test } from 'node:test';
 import { pathToFileURL } from 'node:url';
+import { runInNewContext } from 'node:vm';
 import { brotliDecompressSync, gunzipSync, gzipSync } from 'node:zlib';
 
 import { run, tarball, write } from '../lib/projects/project.mjs';
@@ -73,6 +74,26 @@ test('pages register the worker, and a second run gives the same files', async (
     assert.deepEqual(await writeServiceWorker(folder, { base: '/my docs' }), result);
     assert.deepEqual(await filesOf(folder, null), files);
   }
+});
+
+test("the added script removes keepalive only from Nuxt's request for its manifest", async () => {
+  const manifest = '/_nuxt/builds/meta/v1.json';
+  const pageOf = async (files) => {
+    const folder = await makeSite({ 'index.html': PAGE, ...files });
+    await writeServiceWorker(folder);
+    const location = new URL('https://site.example/register-sw.js');
+    const document = { currentScript: { src: location.href } };
+    const page = { URL, location, document, addEventListener() {}, fetch: Array.of };
+    runInNewContext((await filesOf(folder))['register-sw.js'], page);
+    return page;
+  };
+  assert.equal((await pageOf({})).fetch, Array.of);
+
+  const { fetch } = await pageOf({ [manifest.slice(1)]: '{}' });
+  const options = { keepalive: true, priority: 'low' };
+  assert.deepEqual({ ...fetch(manifest, options)[1] }, { keepalive: false, priority: 'low' });
+  assert.equal(fetch('/analytics', options)[1], options);
+  assert.deepEqual(fetch(manifest), [manifest, undefined]);
 });
 
 test('a folder or an option that does not fit is an error, and nothing changes', async () => {

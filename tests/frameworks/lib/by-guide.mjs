@@ -60,6 +60,6 @@ export async function checkLife(t, site, folders) {
     const browser = await start();
     const table = await liveThrough(t, browser, site, folders).finally(() => browser.close());
     for (const line of Object.entries(table)) t.diagnostic(`${name}, ${line.join(': ')}`);
-    assert.deepEqual(table, { ...TABLE, ...site.limits?.[name] }, name);
+    assert.deepEqual(table, TABLE, name);
   }
 }
