@@ -92,11 +92,14 @@ export class CacheOnly extends Strategy {
 /**
  * Follows the headers of the responses, by RFC 9111. The default strategy. A 404 or 410 removes a
  * stale response, except in a shared cache if it is `private` or its request has `Authorization`.
- * On a server without `shared`, a 401 or 403 removes the stale response of that caller. A 429, and
- * a redirect that is not stored, leave it in the cache. A 206 removes other versions of its file.
+ * On a server without `shared`, a 401 or 403 removes the stale response of that caller, as it does
+ * under any strategy. A 429, and a redirect that is not stored, leave it in the cache. A 206
+ * removes other versions of its file.
  *
- * A redirected response is never fresh. A redirect that adds a query, such as a signature, costs a
- * download each time, and one that alternates between mirrors can be followed twice.
+ * A redirected response is never fresh. It is served after a 304 from the same final URL, or when
+ * the origin fails, and only with `redirect: 'follow'`. A redirect that adds a query, such as a
+ * signature, costs a download each time, and one that alternates between mirrors can be followed
+ * twice.
  */
 export class HttpSemantics extends Strategy {
   constructor(options: HttpSemanticsOptions = {}) {
@@ -132,6 +135,7 @@ export class NetworkOnly extends Strategy {
 
 /**
  * Serves the stored response immediately, even if stale, and fetches a new one for the next time.
+ * It does not refresh warmed media, so warm that again or change its URL.
  */
 export class StaleWhileRevalidate extends Strategy {
   constructor(options: StrategyOptions = {}) {

@@ -7,7 +7,10 @@ import type { BuiltRoute } from '../worker/built-routes.js';
 import type { StrategyOptions } from '../rules/types.js';
 import { checkOpaque, MAX_BYTES, readStrategy, STRATEGY_NAMES } from '../storage/options.js';
 
-/** A route of a generated worker, with the options of its strategy. */
+/**
+ * A route of a generated worker, with the options of its strategy. A function as `match`, plugins
+ * and `HttpSemantics` need your own worker.
+ */
 export interface WorkerRoute extends Omit<StrategyOptions, 'plugins'> {
   /**
    * A path such as `'/api/*'`, a whole URL with `*`, or a `RegExp` for the whole URL. With a

@@ -4,6 +4,9 @@
  * Firefox and WebKit hide a form's `Origin` from the worker, and then send it as a request of the
  * worker's own site, which defeats checks against CSRF. They also send the form again if its
  * response takes over a minute. Chromium shows the `Origin`, and does neither.
+ *
+ * A form that is left to the browser shows the browser's error page if only the host is down.
+ * In WebKitGTK, a form loses its body at a 307 or 308 redirect under any worker.
  */
 
 import type { StrategyConfig } from '../storage/options.js';
