@@ -1,11 +1,11 @@
-/** The manual's hook without a loader, with React in jsdom. */
+/** The hook of examples/react, with React in jsdom. */
 import assert from 'node:assert/strict';
+import { readFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import path from 'node:path';
 import test from 'node:test';
 import { pathToFileURL } from 'node:url';
 
-import { unrunExamples } from '../lib/manual/manual.mjs';
 import { write } from '../lib/projects/project.mjs';
 import { load, project } from './lib/apps.mjs';
 
@@ -19,8 +19,7 @@ const { act, createElement } = require('react');
 const { createRoot, hydrateRoot } = require('react-dom/client');
 const { renderToString } = require('react-dom/server');
 
-const examples = await unrunExamples('http/browser-cache.md#A React hook without a loader');
-const { code } = examples.find(({ reason }) => reason === 'needs React');
+const code = await readFile(new URL('../../examples/react/use-cached.js', import.meta.url), 'utf8');
 await write(project, { 'use-cached.mjs': code });
 const { useCached } = await import(pathToFileURL(path.join(project, 'use-cached.mjs')).href);
 
