@@ -6,6 +6,8 @@
  * The folder is outside the repository, so no other package can be resolved.
  */
 import assert from 'node:assert/strict';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
@@ -19,11 +21,12 @@ import { untilInPage } from '../lib/browsers/page-waits.mjs';
 import { serve } from '../lib/browsers/static-server.mjs';
 import { examplesOf, withChecks } from '../lib/manual/examples.mjs';
 import { unrunExamples } from '../lib/manual/manual.mjs';
+import { reservePorts } from '../lib/ports.mjs';
 import { inRoot, makeProject, run, tarball, write } from '../lib/projects/project.mjs';
+import { LONG_TIMEOUT_MS } from '../lib/wait.mjs';
 import { withLongTimeouts } from './lib/long-timeouts.mjs';
 
-/** How many of the README's first examples are run in Node. */
-const FIRST = 5;
+const PAGE = '<body><script type="module" src="/main.js"></script></body>';
 
 const [readme, customWorker] = await Promise.all(
   ['README.md', 'docs/http/custom-service-worker.md'].map((paper) =>
@@ -89,33 +92,47 @@ test('the tarball installs the package and nothing else, without a registry', as
   );
 });
 
-test("README's first examples have their documented results in Node", async () => {
+test("README's first example has its documented result in Node", async () => {
   const lib = new URL('../lib/manual/expect.mjs', import.meta.url).href;
-  const checks = `import { expectThrow, expectValue } from ${JSON.stringify(lib)};\n`;
-  // This folder has neither Vite nor Redis; readme.mjs and tests/engines run those examples.
-  const examples = examplesOf(readme)
-    .filter(({ code }) => !/tidecache\/(vite|redis)/.test(code))
-    .slice(0, FIRST);
-  assert.ok(examples.every(({ language, reason }) => language === 'js' && reason === undefined));
-  for (const { code, line } of examples) {
-    const name = `line-${line}.mjs`;
-    // Run the example unchanged, and then with assertions for the results that it claims.
-    for (const text of [code, checks + withChecks(code, 'js')]) {
-      await write(folder, { [name]: withLongTimeouts(text) });
-      await run(process.execPath, [name], { cwd: folder });
-    }
+  const checks = `import { expectValue } from ${JSON.stringify(lib)};\n`;
+  const [{ code }] = examplesOf(readme);
+  // Run the example unchanged, and then with assertions for the results that it claims.
+  for (const text of [code, checks + withChecks(code, 'js')]) {
+    await write(folder, { 'first.mjs': text });
+    await run(process.execPath, ['first.mjs'], { cwd: folder });
   }
 });
 
 test("README's first example runs in a page that Vite builds", async () => {
   const [{ code }] = examplesOf(readme);
   await write(path.join(folder, 'app'), {
-    'index.html': '<body><script type="module" src="/main.js"></script></body>',
-    'main.js': `${code}document.body.append(\`rate \${users.getStats().hitRate}\`);\n`,
+    'index.html': PAGE,
+    'main.js': `${code}document.body.append((await cache.get('user:7')).name);\n`,
   });
   const site = await serve(await buildApp('app', 'index.html', 'app.js', true));
-  await visit(`${site.url}/index.html`, (page) => shown(page, 'rate 0.5'));
+  await visit(`${site.url}/index.html`, (page) => shown(page, 'Grace'));
   await site.close();
+});
+
+test("README's page reads from its nodes while one of the three is down", async (t) => {
+  const ports = await reservePorts(3);
+  const withPorts = (words, list) =>
+    withLongTimeouts(exampleWith(readme, words)).replace('7071, 7072, 7073', list.join());
+  await write(path.join(folder, 'quorum'), {
+    'index.html': PAGE,
+    'main.js': withPorts('readQuorum', ports).replace("'5s'", LONG_TIMEOUT_MS),
+  });
+  const site = await serve(await buildApp('quorum', 'index.html', 'app.js', true));
+  t.after(() => site.close());
+  const program = withPorts('new CacheNode', ports.slice(1)).replace(/http:[^']+/, site.url);
+  await write(folder, { 'nodes.mjs': `${program}console.log('listening');` });
+  const nodes = spawn(process.execPath, ['nodes.mjs'], {
+    cwd: folder,
+    stdio: ['ignore', 'pipe', 'inherit'],
+  });
+  t.after(() => nodes.kill());
+  await Promise.race([once(nodes.stdout, 'data'), once(nodes, 'exit')]);
+  await visit(`${site.url}/index.html`, (page) => shown(page, 'high'));
 });
 
 // tests/browser/http-vite.test.mjs tests the service worker of the guide.
@@ -128,7 +145,7 @@ const asked = await Promise.all(['${tides}', '/assets/map.txt'].map((url) => fet
 document.body.append((await Promise.all(asked.map((it) => it.text()))).join(' and '));
 document.title = asked.map((it) => it.headers.get('cache-status')).join();\n`;
   await write(path.join(folder, 'offline'), {
-    'index.html': '<body><script type="module" src="/main.js"></script></body>',
+    'index.html': PAGE,
     'main.js': page,
     'public/assets/map.txt': 'a map',
     'sw.js': exampleWith(customWorker, 'new HttpSemantics({'),

@@ -12,10 +12,11 @@ import { transform } from 'esbuild';
 import { Redis } from 'ioredis';
 
 import { typeCheck } from '../../lib/manual/example-modules.mjs';
+import { examplesOf } from '../../lib/manual/examples.mjs';
 import { unrunExamples } from '../../lib/manual/manual.mjs';
 import { load, loadFresh } from '../../lib/package.mjs';
 import { reservePorts } from '../../lib/ports.mjs';
-import { inRoot, unpack, write } from '../../lib/projects/project.mjs';
+import { inRoot, run, unpack, write } from '../../lib/projects/project.mjs';
 import { Postgres, project, requireApp } from '../../lib/servers/postgres.mjs';
 import { PROGRAMS, RedisServers } from '../../lib/servers/redis-servers.mjs';
 import { LONG_TIMEOUT_MS, until } from '../../lib/wait.mjs';
@@ -189,8 +190,23 @@ test('the recipe for an ORM caches plain rows and missing rows, until a write', 
   assert.deepEqual(await findUser(7), { ...ada, name: 'Grace' });
 });
 
-test('the README has the first lines of the guide', async () => {
-  assert.ok((await readFile(inRoot('README.md'), 'utf8')).includes(guide[0]));
+test("the README's example shares an entry, and an edit removes it for all", async () => {
+  const readme = examplesOf(await readFile(inRoot('README.md'), 'utf8'));
+  const code = readme
+    .find((example) => example.code.includes('redisEngine'))
+    .code.replace('new DistributedCache({', `$& timeout: ${LONG_TIMEOUT_MS},`);
+  const inNewProcess = (calls) => {
+    const program = `${code}
+      let stored = 'Ada';
+      const db = { findUser: async () => stored, renameUser: async (_, name) => (stored = name) };
+      console.log(${calls});`;
+    const env = { REDIS_URL: `redis://127.0.0.1:${servers.servers[0].port}` };
+    return run(process.execPath, ['--input-type=module', '--eval', program], { cwd: project, env });
+  };
+  assert.equal(await inNewProcess('await getUser(7)'), 'Ada\n');
+  assert.equal(await inNewProcess(`(stored = 'behind the cache', await getUser(7))`), 'Ada\n');
+  assert.equal(await inNewProcess(`(await renameUser(7, 'Grace'), await getUser(7))`), 'Grace\n');
+  assert.equal(await inNewProcess('await getUser(7)'), 'Grace\n');
 });
 
 /** Returns the guide's cache of sessions on a server, with routes that use it and its shutdown. */
