@@ -1,4 +1,4 @@
-/** A credential that middleware has checked and deleted still keeps responses apart. */
+/** The caches keep requests apart both by the headers that arrived, and by those the app sees. */
 import assert from 'node:assert/strict';
 import http from 'node:http';
 import { test } from 'node:test';
@@ -15,20 +15,24 @@ const CREDENTIALS = ['authorization', 'cookie', 'x-api-key'];
 const CONTROL = { 'cache-control': 'max-age=60' };
 
 let runs = 0;
+/** The middleware before the cache. It may change the headers, and returns the user. */
+let identify;
 const pageOf = (user = 'guest') => `${user} ${++runs}`;
 const routeCache = (entry) => need(`tidecache/${entry}`).routeCache(new TTLCache());
 
 function signIn(request, _, next) {
-  request.user = CREDENTIALS.map((name) => request.headers[name]).find(Boolean);
-  for (const name of CREDENTIALS) delete request.headers[name];
+  const { headers } = request;
+  request.user = identify({
+    get: (name) => headers[name],
+    set: (name, value) => (headers[name] = value),
+    delete: (name) => delete headers[name],
+  });
   next();
 }
 
 function inHono(middlewareOf) {
   const app = new (need(HONO).Hono)().use((context, next) => {
-    const { headers } = context.req.raw;
-    context.set('user', CREDENTIALS.map((name) => headers.get(name)).find(Boolean));
-    for (const name of CREDENTIALS) headers.delete(name);
+    context.set('user', identify(context.req.raw.headers) ?? undefined);
     return next();
   });
   app.use(middlewareOf(app));
@@ -56,22 +60,79 @@ const APPS = {
   'responseCache in Fastify': (cache) => inFastify({}, cache),
 };
 
+/** Starts an app with that middleware, sends requests in turn, and resolves with their pages. */
+async function pagesOf(t, start, middleware, requests, options) {
+  t.mock.method(console, 'warn', () => {});
+  const cache = createCache({ shared: true, storage: 'memory', ...options });
+  const server = await listening(http.createServer(await start(cache)).listen(0, '127.0.0.1'));
+  t.after(server.stop);
+  const pages = [];
+  runs = 0;
+  identify = middleware;
+  for (const headers of requests) {
+    pages.push((await ask(server, '/', headers)).body);
+    await cache.settled().then(turn);
+  }
+  return pages;
+}
+
+const CHANGES = {
+  deleted: (headers, name) => headers.delete(name),
+  emptied: (headers, name) => headers.set(name, ''),
+  redacted: (headers, name) => headers.set(name, 'redacted'),
+};
+
+/** Sets `x-user` by something that is not in the key, and deletes what a client has put there. */
+function nameUser(headers) {
+  const user = headers.get('x-request-id') === 'secret' ? 'ada' : undefined;
+  if (user === undefined) headers.delete('x-user');
+  else headers.set('x-user', user);
+  return user;
+}
+
 for (const [name, start] of Object.entries(APPS)) {
-  for (const header of CREDENTIALS) {
-    test(`${name}: a deleted ${header} keeps its users apart`, async (t) => {
-      t.mock.method(console, 'warn', () => {});
-      const cache = createCache({ shared: true, storage: 'memory' });
-      const server = await listening(http.createServer(await start(cache)).listen(0, '127.0.0.1'));
-      t.after(server.stop);
-      const pages = [];
-      runs = 0;
-      for (const headers of [{ [header]: 'ada' }, { [header]: 'bob' }, {}, {}]) {
-        pages.push((await ask(server, '/', headers)).body);
-        await cache.settled().then(turn);
+  for (const [change, apply] of Object.entries(CHANGES)) {
+    test(`${name}: a credential that is ${change} keeps its users apart`, async (t) => {
+      for (const header of CREDENTIALS) {
+        const hide = (headers) => {
+          const user = headers.get(header);
+          if (user) apply(headers, header);
+          return user;
+        };
+        const requests = [{ [header]: 'ada' }, { [header]: 'bob' }, {}, {}];
+        const pages = await pagesOf(t, start, hide, requests);
+        assert.deepEqual(pages, ['ada 1', 'bob 2', 'guest 3', 'guest 3'], header);
       }
-      assert.deepEqual(pages, ['ada 1', 'bob 2', 'guest 3', 'guest 3']);
     });
   }
+
+  test(`${name}: a header that the app has deleted does not pass for one it has set`, async (t) => {
+    const ada = { 'x-request-id': 'secret' };
+    const pages = await pagesOf(t, start, nameUser, [ada, { 'x-user': 'ada' }, ada]);
+    assert.deepEqual(pages, ['ada 1', 'guest 2', 'ada 1']);
+  });
+
+  test(`${name}: a normalized language or a new request id costs no hits`, async (t) => {
+    const normalize = (headers) => {
+      headers.set('accept-language', 'en');
+      headers.set('x-request-id', `${runs}`);
+    };
+    const requests = ['en-GB', 'en-US'].map((it) => ({
+      'accept-language': it,
+      'x-request-id': it,
+    }));
+    assert.deepEqual(await pagesOf(t, start, normalize, requests), ['guest 1', 'guest 1']);
+  });
+}
+
+for (const name of ['responseCache in Hono', 'responseCache in Fastify']) {
+  test(`${name}: partition gets the headers as the app has left them`, async (t) => {
+    const seen = [];
+    const partition = ({ headers }) => void seen.push(headers.get('x-user'));
+    const requests = [{ 'x-user': 'ada' }, { 'x-user': 'bob', 'x-request-id': 'secret' }];
+    await pagesOf(t, APPS[name], nameUser, requests, { partition });
+    assert.deepEqual([...new Set(seen)], [null, 'ada']);
+  });
 }
 
 test("a request of a Hono app to itself does not take the client's headers from env", async (t) => {

@@ -1,34 +1,58 @@
 /**
- * Middleware may check a credential and then delete it, so that no log gets it. The response still
- * depends on it, so the caches read such fields from what Node has received.
+ * Middleware may check a credential and then delete or overwrite it, so that no log gets it. The
+ * response still depends on it, so the caches also read such fields from what Node has received.
+ *
+ * Those values are marked. Middleware also deletes a field that a client has forged, such as
+ * `X-User`, and that must not pass for a field that the app has set.
  */
+
+import { RECEIVED } from '../http/rules/received.js';
 
 /** Fields that name no user, and whose removal changes how HTTP itself treats a request. */
 const OF_HTTP = /^(if-|range$|cache-control$|pragma$|(accept|transfer)-encoding$|upgrade$)/;
 
-/** Returns the fields of Node's request for which `isPresent` is false; `undefined` without any. */
+/** Fields that name no user, and that apps normalize. Only their removal is undone. */
+const NORMALIZED = /^(host|content-length|accept|accept-language|user-agent)$/;
+
+/**
+ * Returns what to append to the fields that differ from those of Node's request; `undefined`
+ * without any. `valueOf` returns the current value of a field.
+ */
 export function removedFields(
   request: unknown,
-  isPresent: (name: string) => boolean,
+  valueOf: (name: string) => unknown,
 ): Record<string, string> | undefined {
   const raw = (request as { rawHeaders?: readonly string[] } | undefined)?.rawHeaders ?? [];
   let removed: Record<string, string> | undefined;
   for (let at = 0; at < raw.length; at += 2) {
     const name = raw[at]!.toLowerCase();
-    // The pseudo-fields of HTTP/2 are not valid names.
-    if (name[0] !== ':' && !isPresent(name) && !OF_HTTP.test(name)) {
-      removed ??= Object.create(null) as Record<string, string>;
-      removed[name] = name in removed ? `${removed[name]!}, ${raw[at + 1]!}` : raw[at + 1]!;
+    const received = raw[at + 1]!;
+    const current = valueOf(name) ?? undefined;
+    // The pseudo-fields of HTTP/2 are not valid names. An object is a parsed value.
+    if (current === received || name[0] === ':' || typeof current === 'object') {
+      continue;
     }
+    const isNormalized = NORMALIZED.test(name);
+    if (OF_HTTP.test(name) || (isNormalized && current !== undefined)) {
+      continue;
+    }
+    removed ??= Object.create(null) as Record<string, string>;
+    removed[name] = (removed[name] ?? '') + (isNormalized ? '' : RECEIVED) + received;
   }
   return removed;
 }
 
-/** Returns `fields`, or a copy with those of Node's request that they lack. */
+/** Returns `fields`, or a copy with the values of Node's request that they have lost. */
 export function withRemoved<F extends Readonly<Record<string, unknown>>>(
   fields: F,
   request: unknown,
 ): F {
-  const removed = removedFields(request, (name) => fields[name] !== undefined);
-  return removed === undefined ? fields : { ...fields, ...removed };
+  const removed = removedFields(request, (name) => fields[name]);
+  if (removed === undefined) {
+    return fields;
+  }
+  const both = Object.entries(removed).map(([name, rest]) => {
+    return [name, `${(fields[name] as string | undefined) ?? ''}${rest}`] as const;
+  });
+  return { ...fields, ...Object.fromEntries(both) };
 }
