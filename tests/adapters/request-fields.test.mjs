@@ -21,14 +21,14 @@ for (const name of ['Express 5', 'Hono', 'Fastify']) {
     const given = { cache: new TTLCache(), options: { ignoreHeaders: [], ...options }, handler };
     const server = await ROUTE_APPS[name](given);
     t.after(server.stop);
-    return (headers) => ask(server, '/', headers).finally(turn);
+    return (headers, url = '/') => ask(server, url, headers).finally(turn);
   };
 }
 for (const [name, start] of Object.entries(FRAMEWORKS)) {
   CACHES[`responseCache in ${name}`] = async (_, options, handler) => {
     const cache = createCache({ shared: true, storage: 'memory', ...options });
     const send = await start(cache, handler);
-    return (headers) => send(headers).finally(() => cache.settled());
+    return (headers, url) => send(headers, { url }).finally(() => cache.settled());
   };
 }
 
@@ -99,13 +99,28 @@ function testHeaders(start) {
       assert.equal(await (await counting(start, t, { ignoreHeaders }))(...all), expected);
     }
   });
+}
 
-  test('after 200 sets of headers, a new set is cached from its second request on', async (t) => {
+function testManySets(start) {
+  test('after 200 sets of headers, a new set is cached once it repeats a URL', async (t) => {
     warningsOf(t);
-    const get = await counting(start, t);
-    await get(...numbered(199, (at) => ({ 'x-hop': `${at}` })));
-    const [last, next] = [{ 'x-hop': 'last' }, { 'x-hop': 'next' }];
-    assert.equal(await get(last, last, next, next, next, last), '200 200 201 202 202 200');
+    let runs = -200;
+    const send = await start(t, {}, async () => {
+      const body = `${++runs}`;
+      await turn();
+      return { body, fields: { 'cache-control': PUBLIC } };
+    });
+    const get = async (id, url) => (await send({ 'x-hop': `${id}` }, url)).body;
+    for (let id = 1; id <= 200; id++) await get(id);
+    const bodies = [await get(200)];
+    for (const page of 'abcbbdd') bodies.push(await get('new', `/?${page}`));
+    assert.equal(bodies.join(' '), '0 1 2 3 4 4 5 5');
+    // A burst still shares a run, whether it has the set's first request or follows it.
+    await Promise.all(numbered(8, () => get('burst')));
+    assert.equal(runs, 7);
+    await get('later');
+    await Promise.all(numbered(8, () => get('later')));
+    assert.equal(runs, 9);
   });
 }
 
@@ -147,7 +162,7 @@ function testCredentials(start) {
 }
 
 for (const [name, start] of Object.entries(CACHES)) {
-  describe(name, () => [testHeaders, testCredentials].forEach((it) => it(start)));
+  describe(name, () => [testHeaders, testManySets, testCredentials].forEach((it) => it(start)));
 }
 
 for (const [name, id] of [
