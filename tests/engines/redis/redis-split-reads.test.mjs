@@ -18,7 +18,7 @@ before(async () => {
 });
 after(() => Promise.all([master.stop(), replica.stop()]));
 
-const isGet = ({ name }) => name === 'get';
+const isGet = ({ name }) => name === 'get' || name === 'mget';
 const isScript = ({ name }, keys) => name.startsWith('eval') && keys > 0;
 
 /** Returns a cache for this test on one server. */
