@@ -147,6 +147,20 @@ for (const isRunning of [true, false]) {
   });
 }
 
+test('close also aborts a continued load whose key has a newer load', async (t) => {
+  const { cache, timers, runs, ask } = setUp(t);
+  await ask(CONTINUED);
+  timers.tick(100);
+  await cache.delete('a');
+  await ask(CONTINUED);
+  timers.tick(100);
+  const signals = runs.map(({ context }) => context.signal);
+  const aborted = () => signals.map((signal) => signal.aborted);
+  assert.deepEqual(aborted(), [false, false]);
+  await cache.close();
+  assert.deepEqual(aborted(), [true, true]);
+});
+
 const KEEPING = { cacheErrors: '1h' };
 
 test('cacheErrors caches a timeout that cancels the loader', async (t) => {
