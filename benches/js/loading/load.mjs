@@ -17,7 +17,6 @@ const BATCH = 100;
 export const OURS = 'Tidecache';
 
 const load = async (key) => ({ key });
-const queryOf = (key) => ({ key, page: 1, sort: 'name' });
 const loadQuery = ({ key }) => load(key);
 /** A query for many rows, which come in any order and so have to be indexed. */
 export const loadAll = async (keys) => new Map(keys.map((key) => [key, { key }]));
@@ -102,6 +101,25 @@ const job = (ours, ofLru, ofDedupe = ofLru) => ({
   'async-cache-dedupe': byDedupe(ofDedupe),
 });
 
+/** The contestants for a function whose argument is the result of `queryOf`. */
+const withArgument = (queryOf) => ({
+  [OURS](ours) {
+    const search = ours.withCache(cacheOf(ours), loadQuery, { ttl: '1h' });
+    return (key) => search(queryOf(key));
+  },
+  async 'lru-cache'() {
+    const cache = await lruOf({ fetchMethod: (text, stale, { context }) => loadQuery(context) });
+    return (key) => {
+      const context = queryOf(key);
+      return cache.fetch(JSON.stringify(context), { context });
+    };
+  },
+  async 'async-cache-dedupe'() {
+    const search = await byDedupe({ loader: loadQuery })();
+    return (key) => search(queryOf(key));
+  },
+});
+
 const WINDOWS = { staleWhileRevalidate: '10m', staleIfError: '1h' };
 const STALE_LRU = {
   allowStale: true,
@@ -118,23 +136,12 @@ export const MANY = 'getOrSetMany';
 export const JOBS = {
   getOrSet: { ...job(byGetOrSet()), '(Promises in a plain lru-cache)': byPromises },
   withCache: job((ours) => ours.withCache(cacheOf(ours), load, { ttl: '1h' })),
-  'withCache, object argument': {
-    [OURS](ours) {
-      const search = ours.withCache(cacheOf(ours), loadQuery, { ttl: '1h' });
-      return (key) => search(queryOf(key));
-    },
-    async 'lru-cache'() {
-      const cache = await lruOf({ fetchMethod: (text, stale, { context }) => loadQuery(context) });
-      return (key) => {
-        const context = queryOf(key);
-        return cache.fetch(JSON.stringify(context), { context });
-      };
-    },
-    async 'async-cache-dedupe'() {
-      const search = await byDedupe({ loader: loadQuery })();
-      return (key) => search(queryOf(key));
-    },
-  },
+  'withCache, object argument': withArgument((key) => ({ key, page: 1, sort: 'name' })),
+  'withCache, nested argument': withArgument((key) => ({
+    where: { tenant: 'acme', ids: [3, 14, 15] },
+    orderBy: { name: 'asc', id: 'desc' },
+    key,
+  })),
   'stale windows': job(byGetOrSet(WINDOWS), STALE_LRU, { stale: 600 }),
   [ALL_STALE]: job(
     byGetOrSet({ ...WINDOWS, defaultTtl: 1 }),

@@ -156,6 +156,58 @@ test('random arguments have equal keys if and only if they are equal', () =>
     }
   }));
 
+test('a list of numbers has the same key as its items would have in any other list', async () => {
+  const cache = new TTLCache();
+  const wrapped = withCache(cache, () => 1, { keyPrefix: '' });
+  const withHole = Object.assign([1], { 2: 3 });
+  for (const list of [[7], [1, 2.5, 1e21, Infinity], [1, -0], [1, '2'], withHole, []]) {
+    await wrapped(list);
+  }
+  assert.deepEqual(
+    [...cache.sync.keys()],
+    [
+      '[[n7;]]',
+      '[[n1;n2.5;n1e+21;nInfinity;]]',
+      '[[n1;n-0;]]',
+      '[[n1;s1:2]]',
+      '[[n1;_n3;]]',
+      '[[]]',
+    ],
+  );
+});
+
+/** Returns a function that builds the same data each time, with the properties in a new order. */
+function inAnyOrder(random, depth) {
+  if (depth === 0) return () => 1;
+  const inner = inAnyOrder(random, depth - 1);
+  // A function keeps neither long names nor more than its first shapes.
+  const names = ['a', 'b', 'c', 'd', 'e'.repeat(40)].filter(() => random.happens(0.5));
+  const object = () => {
+    const ranked = names.map((name) => [random.next(), name]).sort(([a], [b]) => a - b);
+    return Object.fromEntries(ranked.map(([, name]) => [name, inner()]));
+  };
+  const deep = () => Array.from({ length: 15 }).reduce((item) => [item], object());
+  return random.pick([object, object, object, () => [inner()], () => new Set([inner()]), deep]);
+}
+
+for (const options of [{}, { keyPrefix: 'rows' }]) {
+  test(`invalidate removes the results of all orders, with ${JSON.stringify(options)}`, () =>
+    forSeeds(4, async (random) => {
+      const cache = new TTLCache();
+      const wrap = () => withCache(cache, (data, id) => id, options);
+      const wrapped = wrap();
+      const invalidate = () => ('keyPrefix' in options ? wrap() : wrapped).invalidate;
+      const all = Array.from({ length: 60 }, () => inAnyOrder(random, 1 + random.below(2)));
+      for (const [id, data] of all.entries()) {
+        for (let call = 0; call < 4; call++) await wrapped(data(), id);
+      }
+      for (const [id, data] of all.entries()) {
+        assert.equal(await invalidate()(data(), id), true);
+      }
+      assert.deepEqual([...cache.sync.keys()], []);
+    }));
+}
+
 class Point {
   x = 1;
 }

@@ -6,7 +6,6 @@ import { heapBytes } from '../../../lib/garbage.mjs';
 import { loadSource } from '../../../lib/source.mjs';
 
 const { KeyWriter } = await loadSource('local/cache/key-writer.ts');
-const { IN_OWN_ORDER } = await loadSource('local/cache/default-key.ts');
 
 /** Returns an object whose names have two bytes for each character, and belong to `shape`. */
 function objectOf({ shape, names, nameLength }) {
@@ -21,7 +20,7 @@ for (const [what, { shapes, lengths = 1, ...sizes }] of Object.entries({
   'long names': { shapes: 32, names: 16, nameLength: 4_000 },
 })) {
   test(`KeyWriter holds less than 4 MB after ${what}`, () => {
-    const writer = new KeyWriter('f', IN_OWN_ORDER);
+    const writer = new KeyWriter('f', false);
     const before = heapBytes();
     for (let shape = 0; shape < shapes; shape++) {
       const object = objectOf({ shape, ...sizes });
