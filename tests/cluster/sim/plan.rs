@@ -266,7 +266,7 @@ impl Plan {
 
     /// Whether the timeout is long enough to wait for a silent node, and then make a few round
     /// trips. `docs/distributed/overview.md`: "Calls reject if the backend does not answer
-    /// within a second."
+    /// within `timeout`, one second by default."
     pub(crate) const fn has_time_to_spare(&self) -> bool {
         self.timeout_ms * 1_000 >= 20 * self.faults.delay_us_max
     }
