@@ -26,10 +26,14 @@ export function removedFields(
   let removed: Record<string, string> | undefined;
   for (let at = 0; at < raw.length; at += 2) {
     const name = raw[at]!.toLowerCase();
+    // The pseudo-fields of HTTP/2 are not valid names.
+    if (name[0] === ':') {
+      continue;
+    }
     const received = raw[at + 1]!;
     const current = valueOf(name) ?? undefined;
-    // The pseudo-fields of HTTP/2 are not valid names. An object is a parsed value.
-    if (current === received || name[0] === ':' || typeof current === 'object') {
+    // An object is a parsed value.
+    if (current === received || typeof current === 'object') {
       continue;
     }
     const isNormalized = NORMALIZED.test(name);
