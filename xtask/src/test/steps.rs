@@ -195,7 +195,7 @@ pub(super) const STEPS: &[Step] = &[
         name: "adapters", about: "Keyv, unstorage, Apollo, Hono, Fastify, Next.js over our caches",
         tier: Wide, counting: NodeTest,
         needs: &[Package, Programs, ENGINES, BROWSERS, FRAMEWORKS],
-        affected_by: &[PACKAGE, &["tests/adapters"]],
+        affected_by: &[PACKAGE, &["tests/adapters", "examples/react"]],
         commands: &[
             "{offline-test} --test-concurrency=3 {tests:tests/adapters!next-webpack,next-bundles}",
         ],
