@@ -90,6 +90,18 @@ for (const [name, library] of Object.entries(LIBRARIES)) {
   });
 }
 
+test('node-redis: the error of a call says that the server has too many clients', async (t) => {
+  const full = createServer((socket) => {
+    socket.on('error', () => undefined);
+    socket.once('data', () => socket.end('-ERR max number of clients reached\r\n'));
+  });
+  await once(full.listen(0, '127.0.0.1'), 'listening');
+  t.after(() => full.close());
+  const cache = cacheOn(t, LIBRARIES['node-redis'].single(full.address().port));
+  const call = () => cache.get('k', undefined, { timeout: 50 }).catch(({ message }) => message);
+  await until('a call names the limit', async () => /max number of clients/.test(await call()));
+});
+
 test('a Sentinel client of node-redis 5 is refused with the version to install', () => {
   const client = createSentinel({ name: 'main', sentinelRootNodes: [addressOf(setups.sentinel)] });
   assert.throws(() => redisEngine({ client }), /install redis 6/);
@@ -126,6 +138,19 @@ describe('a script ends without close()', () => {
 
   test('with node-redis on a sentinel, when the client is closed during a call', async () => {
     const last = `await client.connect(); await Promise.all([cache.get('k'), client.destroy()]);`;
+    const printed = await runScript('node-redis', 'sentinel', [setups.sentinel], last);
+    assert.deepEqual({ ...printed }, QUIET);
+  });
+
+  test('with node-redis on a sentinel, when a load stores its value after the client has ended', async () => {
+    const last = `
+      await client.connect();
+      const caller = new AbortController();
+      const loader = async () => (caller.abort(), await client.destroy(), 'late');
+      const loaded = new Promise((resolve) => cache.on('set', resolve));
+      await cache.getOrSet('late', loader, { signal: caller.signal }).catch(() => undefined);
+      await loaded;
+      setTimeout(() => (console.log('still alive'), process.exit()), ${LONG_TIMEOUT_MS}).unref();`;
     const printed = await runScript('node-redis', 'sentinel', [setups.sentinel], last);
     assert.deepEqual({ ...printed }, QUIET);
   });
