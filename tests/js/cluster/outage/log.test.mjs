@@ -46,6 +46,29 @@ virtualTest('the start and the end of each outage are logged, also within a minu
   assert.equal(storage.logged[1].message, 'shop: the backend answers again, after 5 failed calls');
 });
 
+virtualTest('a backend that fails after the timeout of a load is not called a loader', async () => {
+  const storage = openStorage({ whenUnavailable: 'fail' });
+  const errors = [];
+  storage.cache.on('error', ({ error }) => errors.push(error));
+  await storage.cache.connect();
+  storage.delayMs = 5000;
+  const call = storage.cache.getOrSet('k', assert.fail, { timeout: 300 });
+  await assert.rejects(call, { code: 'ERR_CACHE_LOAD_TIMEOUT' });
+  await elapse(2000);
+  assert.deepEqual(codesOf(errors), ['ERR_CACHE_CONNECTION']);
+  assert.match(errors[0].message, /the backend has failed a load in the background/);
+});
+
+virtualTest("a late loader that throws another cache's error starts no outage", async () => {
+  const [storage, other] = [openStorage(), openStorage({ whenUnavailable: 'fail' })];
+  other.isDown = true;
+  const loader = () => elapse(500).then(() => other.cache.get('k'));
+  const call = storage.cache.getOrSet('k', loader, { timeout: 300 });
+  await assert.rejects(call, { code: 'ERR_CACHE_LOAD_TIMEOUT' });
+  await elapse(2000);
+  assert.deepEqual(codesOf(storage.logged), ['ERR_CACHE_CALLBACK']);
+});
+
 virtualTest('a slow loader does not use up the line of an outage', async () => {
   const storage = openStorage();
   const loader = async () => {
