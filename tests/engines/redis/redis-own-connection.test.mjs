@@ -13,9 +13,10 @@ import { redisEngine } from '../../../pkg/redis.js';
 import { inRoot } from '../../lib/projects/project.mjs';
 import { TcpProxy } from '../../lib/proxy.mjs';
 import { LIBRARIES } from '../../lib/servers/redis-clients.mjs';
+import { PROGRAMS, RedisServers } from '../../lib/servers/redis-servers.mjs';
 import { LONG_TIMEOUT_MS, until } from '../../lib/wait.mjs';
 import { newCache } from '../lib/caches.mjs';
-import { addressOf, librariesOf, RedisSetups } from '../lib/redis-setups.mjs';
+import { addressOf, CLIENTS, librariesOf, RedisSetups } from '../lib/redis-setups.mjs';
 
 const setups = await RedisSetups.start();
 const [server] = setups.server.servers;
@@ -100,6 +101,22 @@ test('node-redis: the error of a call says that the server has too many clients'
   const cache = cacheOn(t, LIBRARIES['node-redis'].single(full.address().port));
   const call = () => cache.get('k', undefined, { timeout: 50 }).catch(({ message }) => message);
   await until('a call names the limit', async () => /max number of clients/.test(await call()));
+});
+
+test('node-redis: a call that times out at a dead master of a Cluster reads the slots again', async (t) => {
+  const servers = await RedisServers.masters(PROGRAMS.redis, 3);
+  const client = CLIENTS['node-redis'].cluster(servers.servers.map(addressOf));
+  const duplicate = t.mock.method(client, 'duplicate');
+  const cache = newCache({ engine: redisEngine({ client }), logger: { error() {} } });
+  t.after(() => cache.close().finally(() => servers.stop()));
+  const keys = Array.from({ length: 12 }, (_, at) => `k${at}`);
+  await cache.setMany(keys.map((key) => [key, 1]));
+  const copy = duplicate.mock.calls.at(-1).result;
+  await servers.servers[0].stop('SIGKILL');
+  await until('the connection has ended', () => copy.masters.some((it) => !it.client?.isReady));
+  const rediscover = t.mock.method(copy._slots, 'rediscover');
+  await assert.rejects(cache.getMany(keys, { timeout: 50 }), { code: 'ERR_CACHE_CONNECTION' });
+  assert.notEqual(rediscover.mock.callCount(), 0);
 });
 
 test('a Sentinel client of node-redis 5 is refused with the version to install', () => {
