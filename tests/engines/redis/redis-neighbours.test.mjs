@@ -87,6 +87,21 @@ for (const whenUnavailable of ['fail', 'load']) {
     await assert.rejects(cache.clear(), /unknown command/);
     assert.deepEqual([await cache.set('k', 1), await cache.get('k')], [true, 1]);
   });
+
+  for (const [what, line] of Object.entries({
+    'a forbidden GETRANGE': 'user default on nopass ~* +@all -getrange',
+    'no GETRANGE': 'rename-command GETRANGE ""',
+    'no EVAL': 'rename-command EVAL ""',
+  })) {
+    test(`with ${what}, clear rejects and blocks no write: ${whenUnavailable}`, async (t) => {
+      const limited = await RedisServers.start(PROGRAMS.redis, [line]);
+      t.after(() => limited.stop());
+      const cache = open(t, clientOf(t, 'ioredis', limited.port), 'shop:', { whenUnavailable });
+      await cache.set('k', 1);
+      await assert.rejects(cache.clear(), { code: 'ERR_CACHE_UNSUPPORTED', message: /GETRANGE/ });
+      assert.deepEqual([await cache.set('k', 2), await cache.get('k')], [true, 2]);
+    });
+  }
 }
 
 /** The channels on which the libraries show their commands, by the rules of OpenTelemetry. */

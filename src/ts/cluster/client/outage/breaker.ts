@@ -5,6 +5,7 @@
  * `src/cluster/client/breaker.rs` opens and closes by the same rules.
  */
 
+import { CacheError } from '../../../base/errors.js';
 import { CacheConnectionError, type CacheQuorumError } from '../../links/errors.js';
 import { FAILURES_MAX, OPEN_MS } from '../../../wasm/numbers/links.js';
 
@@ -101,4 +102,22 @@ export function refusalOf(error: CacheConnectionError): 'client' | 'key' | undef
     (error.cause as Partial<CacheQuorumError> | undefined)?.code === 'ERR_CACHE_AUTH' ||
     chain.some((text) => LOGIN_REFUSED.test(text));
   return isRefused ? 'client' : undefined;
+}
+
+/** What Redis says about a command that it lacks or forbids, also in a script or by a gateway. */
+const COMMAND_REFUSED =
+  /\bnoperm\b|acl failure|user executing the script|(?:unknown|unsupported) (?:redis )?command/i;
+
+/**
+ * Throws the error of a `clear`. If the backend refuses one of its commands, the error is not one
+ * of an outage: the `clear` would stay pending forever, and block every read and write.
+ */
+export function throwFromClear(error: unknown): never {
+  if (isTemporary(error) && COMMAND_REFUSED.test((error as Error).message)) {
+    const message =
+      `${(error as Error).message}; on Redis, clear needs the commands SCAN, EVAL, EVALSHA, ` +
+      'GETRANGE and UNLINK';
+    throw new CacheError('ERR_CACHE_UNSUPPORTED', message, { cause: error });
+  }
+  throw error;
 }
