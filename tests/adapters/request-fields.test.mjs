@@ -80,6 +80,13 @@ function testHeaders(start) {
     assert.equal(await get({ a: '1', b: '2' }, { b: '2', a: '1' }, { a: '2', b: '1' }), '1 1 2');
   });
 
+  test('a header that has only ignored parts counts as none', async (t) => {
+    const get = await counting(start, t);
+    const parts = [{}, { forwarded: 'for=10.0.0.1' }, { baggage: 'sentry-trace_id=1' }];
+    const all = ['a', 'b'].flatMap((name) => parts.map((one) => ({ 'x-shop': name, ...one })));
+    assert.equal(await get(...all), '1 1 1 2 2 2');
+  });
+
   test('ignoreHeaders: takes names in any case and with *, and Vary adds one back', async (t) => {
     const options = { ignoreHeaders: ['X-Hop', 'x-edge-*', 'x.y'] };
     const all = [{ 'x-hop': '1' }, { 'x-hop': '2', 'x-edge-id': '1' }, { 'x-y': '1' }];

@@ -20,6 +20,7 @@ const CASES = [
   { name: 'hit, handler of 5 ms', target: () => '/slow', isHit: true, requests: 400 },
   { name: 'not stored', target: () => '/plain' },
   { name: 'not stored, new URL, browser', target: () => `/plain?${urls++}`, headers: BROWSER },
+  { name: 'hit, browser', target: () => '/shared', isHit: true, headers: BROWSER, isExtra: true },
 ];
 
 /** Measures each framework, and returns the report. */

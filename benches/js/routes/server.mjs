@@ -17,6 +17,8 @@ const load = (file) => import(pathToFileURL(path.join(folder, file)).href);
 const ITEMS = Array.from({ length: 40 }, (_, id) => ({ id, name: `item ${id}`, price: id * 3 }));
 const STORED = { 'cache-control': 'public, max-age=3600' };
 const VARIED = { ...STORED, vary: 'Origin' };
+/** Requests with a cookie get only such responses. */
+const SHARED = { 'cache-control': 's-maxage=3600' };
 const PRIVATE = { 'cache-control': 'private' };
 /** A cached handler may run once per connection. More runs than this mean that nothing hits. */
 const RUNS_MAX = 100;
@@ -50,6 +52,7 @@ const START = {
   async Express() {
     const [app, cached] = [require('express')(), await cacheFor('express.js')];
     app.get('/stored', ...cached, (_, response) => response.set(STORED).json(stored()));
+    app.get('/shared', ...cached, (_, response) => response.set(SHARED).json(stored()));
     // apicache ignores `Vary`, so its users put the header into the key.
     const varied = await cacheFor('express.js', { appendKey: ({ headers }) => headers.origin });
     app.get('/varied', ...varied, (_, response) => response.set(VARIED).json(stored()));
@@ -61,6 +64,7 @@ const START = {
   async Hono() {
     const [app, cached] = [new (require('hono').Hono)(), await cacheFor('hono.js')];
     app.get('/stored', ...cached, (context) => context.json(stored(), 200, STORED));
+    app.get('/shared', ...cached, (context) => context.json(stored(), 200, SHARED));
     app.get('/varied', ...cached, (context) => context.json(stored(), 200, VARIED));
     app.get('/slow', ...cached, (context) => context.json(render(stored()), 200, STORED));
     app.get('/plain', ...cached, (context) => context.json(ITEMS, 200, PRIVATE));
@@ -70,6 +74,7 @@ const START = {
   async Fastify() {
     const [app, preHandler] = [require('fastify')(), await cacheFor('fastify.js')];
     app.get('/stored', { preHandler }, async (_, reply) => (reply.headers(STORED), stored()));
+    app.get('/shared', { preHandler }, async (_, reply) => (reply.headers(SHARED), stored()));
     app.get('/varied', { preHandler }, async (_, reply) => (reply.headers(VARIED), stored()));
     app.get('/slow', { preHandler }, async (_, reply) => (reply.headers(STORED), render(stored())));
     app.get('/plain', { preHandler }, async (_, reply) => (reply.headers(PRIVATE), ITEMS));

@@ -52,7 +52,8 @@ type Done = (error: unknown, payload?: unknown) => void;
  */
 export function ignoringSend(reply: FastifyReplyLike, work: Promise<unknown>): Promise<unknown> {
   const send: unknown = Reflect.get(reply, 'send');
-  reply.send = () => reply;
+  const ignore = (): unknown => reply;
+  reply.send = ignore;
   return work.finally(() => Reflect.set(reply, 'send', send));
 }
 
@@ -151,8 +152,19 @@ export function setHead(reply: FastifyReplyLike, status: number, headers: FieldM
   }
 }
 
-/** Returns a copy of a stored body: a string if the handler's was one, else bytes. */
-export function payloadOf(status: number, body: Uint8Array | null, kind: BodyKind): unknown {
+/**
+ * Returns a copy of a stored body: a string if the handler's was one, else bytes. If no `onSend`
+ * hook of the app gets it, it `isUnseen`, and the stored bytes are sent as they are.
+ */
+export function payloadOf(
+  status: number,
+  body: Uint8Array | null,
+  kind: BodyKind,
+  isUnseen = false,
+): unknown {
+  if (isUnseen && body?.length) {
+    return Buffer.from(body.buffer, body.byteOffset, body.length);
+  }
   // A part of a string may end within a character.
   if (kind === 'text' && status !== 206 && status !== 304) {
     return body === null ? '' : Buffer.from(body.buffer, body.byteOffset, body.length).toString();
@@ -171,6 +183,24 @@ export function isResponse(payload: unknown): payload is Response {
 declare const Buffer: {
   from(bytes: ArrayBufferLike | Uint8Array, at?: number, length?: number): Uint8Array;
 };
+
+/** The hooks that Fastify runs for a route. */
+interface RouteHooks {
+  preHandler: unknown[] | null;
+  onSend: unknown[] | null;
+}
+
+/** The key of a request's route. Each copy of Fastify has its own. */
+let routeKey: symbol | undefined;
+
+/** Returns the hooks of a request's route, which no public method reveals. */
+export function routeHooksOf(request: object): RouteHooks | undefined {
+  if (routeKey === undefined || !(routeKey in request)) {
+    const keys = Object.getOwnPropertySymbols(request);
+    routeKey = keys.find((one) => one.description === 'fastify.context');
+  }
+  return routeKey && (request as Record<symbol, RouteHooks | undefined>)[routeKey];
+}
 
 /** Returns the hooks of a Fastify app in their order, which no public method reveals. */
 export function hooksOf(app: object = {}): Record<'onRequest' | 'onSend', unknown[]> | undefined {

@@ -1,5 +1,6 @@
 /** Header fields for the adapters of Hono and Fastify. */
 
+import { memoized } from '../base/memoized.js';
 import { headPairs } from '../http/rules/fields.js';
 
 /** The fields of a message of Node. */
@@ -121,19 +122,25 @@ export function isValidField([name, value]: readonly [string, string]): boolean 
 /** Whether a `Request` can have all fields of a header block. */
 export const isValidBlock = (block: string): boolean => headPairs(block).every(isValidField);
 
-/** Leaves out the fields of one connection, and the pseudo-fields of HTTP/2. */
+/** Returns a name in lower case; false for a field of one connection or a pseudo-field of HTTP/2. */
+const ownNameOf = /* @__PURE__ */ memoized(
+  (name) => name[0] !== ':' && !OF_CONNECTION.has(name) && name.toLowerCase(),
+);
+
+/** Visits the fields of the message itself. */
 function forEachOfNode(given: NodeFields, visit: (value: string, name: string) => void): void {
   for (const name of Object.keys(given)) {
     const value = given[name] ?? [];
-    if (name[0] === ':' || OF_CONNECTION.has(name)) {
+    const ownName = ownNameOf(name);
+    if (ownName === false) {
       continue;
     }
     if (Array.isArray(value)) {
       for (const one of value as unknown[]) {
-        visit(String(one), name.toLowerCase());
+        visit(String(one), ownName);
       }
     } else {
-      visit(String(value), name.toLowerCase());
+      visit(String(value), ownName);
     }
   }
 }

@@ -6,7 +6,11 @@
  * `X-User`, and that must not pass for a field that the app has set.
  */
 
+import { memoized } from '../base/memoized.js';
 import { RECEIVED } from '../http/rules/received.js';
+
+/** The same string for the same name, which is much faster to look up than a new one. */
+const lowerCaseOf = /* @__PURE__ */ memoized((name) => name.toLowerCase());
 
 /** Fields that name no user, and whose removal changes how HTTP itself treats a request. */
 const OF_HTTP = /^(if-|range$|cache-control$|pragma$|(accept|transfer)-encoding$|upgrade$)/;
@@ -25,7 +29,7 @@ export function removedFields(
   const raw = (request as { rawHeaders?: readonly string[] } | undefined)?.rawHeaders ?? [];
   let removed: Record<string, string> | undefined;
   for (let at = 0; at < raw.length; at += 2) {
-    const name = raw[at]!.toLowerCase();
+    const name = lowerCaseOf(raw[at]!);
     // The pseudo-fields of HTTP/2 are not valid names.
     if (name[0] === ':') {
       continue;

@@ -46,6 +46,8 @@ const ASKED = [
   { 'accept-language': 'fr' },
   { 'if-none-match': '"1"' },
   { 'if-match': '"1"' },
+  { 'if-unmodified-since': new Date(0).toUTCString() },
+  { pragma: 'no-cache' },
   { range: 'bytes=1-2' },
   ...['no-cache', 'no-store', 'max-stale', 'only-if-cached'].map((one) => ({
     'cache-control': one,

@@ -185,7 +185,7 @@ export class OpenBodies {
   watch(body: SplitBody, bucket: Bucket, isAttended: boolean): Promise<void> {
     let own = 0;
     const ended = new Promise<void>((resolve) => {
-      body.onStored = (bytes) => {
+      const onStored: SplitBody['onStored'] = (bytes) => {
         const more = bytes ?? -own;
         const sum = (this.#bytes.get(bucket.name) ?? 0) + more;
         this.#bytes.set(bucket.name, sum);
@@ -197,6 +197,7 @@ export class OpenBodies {
           body.giveUp(new TooLong(TOO_LONG));
         }
       };
+      body.onStored = onStored;
     });
     this.#open.add(body);
     if (this.#isClosed || !isAttended) {
