@@ -28,8 +28,12 @@ const TUNED = [
   'Tidecache, near',
   'BentoCache, memory',
 ];
-/** How many slices of each case warm the JIT up, and how many make a round. */
-const [WARM_SLICES, ROUND_SLICES] = [40, 8];
+/**
+ * How many slices of each case warm the JIT up. V8 compiles for the first 20,000 to 30,000 calls,
+ * and the CPU time of a process includes its compiler threads.
+ */
+const [WARM_SLICES, QUICK_WARM_SLICES] = [100, 10];
+const ROUND_SLICES = 8;
 
 /** Measures the single calls that `--cells` names, and returns the report. */
 export function runSingle(options) {
@@ -58,7 +62,7 @@ async function measureSingles(cases, contestants, where, { rounds, quick, onProg
   const apps = await Promise.all(contestants.map((who) => startApp(who, where)));
   try {
     onProgress('one call at a time: warming up');
-    for (let left = quick ? WARM_SLICES / 4 : WARM_SLICES; left > 0; left--) {
+    for (let left = quick ? QUICK_WARM_SLICES : WARM_SLICES; left > 0; left--) {
       for (const slice of cases) await Promise.all(apps.map(({ run }) => run(slice)));
     }
     const newRound = () => Object.fromEntries(contestants.map((who) => [who, { cpuNs: 0 }]));
