@@ -6,8 +6,9 @@ import path from 'node:path';
 import { after, describe, test } from 'node:test';
 
 import { startChromium } from '../lib/browsers/browsers.mjs';
-import { firstVisit } from '../lib/browsers/static-host.mjs';
+import { findUpdate, firstVisit } from '../lib/browsers/static-host.mjs';
 import { makeProject, write } from '../lib/projects/project.mjs';
+import { loadPrevious } from '../lib/releases/releases.mjs';
 import { startOrigin } from '../lib/servers/origin.mjs';
 import { deferred } from '../lib/tools.mjs';
 import { until } from '../lib/wait.mjs';
@@ -20,7 +21,11 @@ after(() => browser.close());
 const generated = path.join(project, 'generated');
 const FILES = { 'index.html': '<!doctype html><html><head></head>home', 'file.json': 'file' };
 await write(generated, FILES);
-await writeServiceWorker(generated, { routes: [{ match: '/api/*', strategy: 'NetworkFirst' }] });
+const routes = [{ match: '/api/*', strategy: 'NetworkFirst' }];
+await writeServiceWorker(generated, { routes });
+const released = path.join(project, 'released');
+await write(released, FILES);
+await (await loadPrevious('vite')).writeServiceWorker(released, { routes });
 const custom = path.join(project, 'custom');
 await write(custom, {
   ...FILES,
@@ -35,7 +40,7 @@ const TYPES = { '.html': 'text/html', '.js': 'text/javascript' };
 
 /** Visits a site whose API answers with `host.name`, and with the headers in the URL's query. */
 async function visit(t, folder) {
-  const host = { name: 'Ada', status: 200, isDown: false };
+  const host = { folder, name: 'Ada', status: 200, isDown: false };
   const origin = await startOrigin(t, async (request, response, { pathname, searchParams }) => {
     if (host.isDown) return request.socket.destroy();
     if (pathname.startsWith('/api/')) {
@@ -46,7 +51,7 @@ async function visit(t, folder) {
     }
     const file = pathname.startsWith('/package/')
       ? path.join(project, 'node_modules/tidecache', path.basename(pathname))
-      : path.join(folder, pathname === '/' ? 'index.html' : pathname);
+      : path.join(host.folder, pathname === '/' ? 'index.html' : pathname);
     const body = await readFile(file).catch(() => undefined);
     const type = TYPES[path.extname(file)] ?? 'text/plain';
     return response.writeHead(body ? 200 : 404, { 'content-type': type }).end(body);
@@ -164,6 +169,35 @@ test('setUser: calls take effect in their order, and a wrong id signs the user o
     await assert.rejects(setUser(wrong), /pass a string, a number, or null/);
     assert.equal(await offline('/api/a'), 'failed');
   }
+});
+
+describe("setUser while the previous release's worker is active and this one waits", () => {
+  async function visitAsAda(t) {
+    const site = await visit(t, released);
+    const { host, tab, get, offline, setUser } = site;
+    await setUser('ada');
+    await get('/api/a');
+    assert.equal(await offline('/api/a'), 'Ada');
+    host.folder = generated;
+    await findUpdate(tab);
+    const isWaiting = async () => (await navigator.serviceWorker.ready).waiting !== null;
+    await until('the new version waits', () => tab.evaluate(isWaiting));
+    return site;
+  }
+
+  test("a sign-out removes the user's responses", async (t) => {
+    const { offline, setUser } = await visitAsAda(t);
+    await setUser(null);
+    await until('the response is gone', async () => (await offline('/api/a')) === 'failed');
+  });
+
+  test('the update removes what was stored without the user', async (t) => {
+    const { tab } = await visitAsAda(t);
+    await tab.evaluate(async () => {
+      (await navigator.serviceWorker.ready).waiting.postMessage({ type: 'SKIP_WAITING' });
+    });
+    await until('the bytes are gone', async () => !(await isStored(tab, 'Ada at')));
+  });
 });
 
 test('setUser: on a full disk it resolves, and the last user is gone', async (t) => {

@@ -57,8 +57,11 @@ async function changeUser(next: string): Promise<void> {
     await caches.delete(CACHE);
   }
   try {
-    for (const { active } of await navigator.serviceWorker.getRegistrations()) {
-      active?.postMessage({ type: FORGET, user });
+    for (const found of await navigator.serviceWorker.getRegistrations()) {
+      // The active version may ignore the message, or be replaced before it arrives.
+      for (const worker of [found.active, found.waiting, found.installing]) {
+        worker?.postMessage({ type: FORGET, user });
+      }
     }
     if (next !== '') {
       await (await caches.open(CACHE)).put('/', new Response(next));
