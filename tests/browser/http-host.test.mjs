@@ -60,6 +60,30 @@ function testNavigations(visit) {
     }
   });
 
+  test('a page of another build is not shown if the host has rewritten its head', async (t) => {
+    const { host, tab } = await visit(t, plugin.v1);
+    const page = plugin.v2['/index.html'];
+    const script = `<script>/*${'x'.repeat(400_000)}*/</script>`;
+    for (const text of [page.replaceAll('"', "'"), page.replace('<head>', `$&${script}`)]) {
+      host.files = { ...plugin.v2, '/sw.js': plugin.v1['/sw.js'], '/index.html': text };
+      assert.equal((await tab.go('/')).version, 'v1');
+    }
+  });
+
+  test('a host that wants a password gets it from the dialog, or shows its refusal', async (t) => {
+    const { host, tab } = await visit(t, plugin.v1);
+    host.files = { ...plugin.v2, '/sw.js': plugin.v1['/sw.js'] };
+    const refuse = (response, challenge) =>
+      answer(response.setHeader('www-authenticate', challenge), 401, 'refused');
+    host.intercept = (_, response) =>
+      !response.req.headers.authorization && refuse(response, 'Basic realm="app"');
+    await tab.page.authenticate({ username: 'ada', password: 'secret' });
+    assert.equal((await tab.go('/orders/7#top')).version, 'v1');
+    // No browser opens a dialog for this incomplete challenge.
+    host.intercept = (_, response) => refuse(response, 'Digest');
+    assert.equal((await tab.go('/#top')).title, 'refused');
+  });
+
   test('a second visit makes one request, and none with an explicit appShell', async (t) => {
     for (const [builds, expected] of [
       [plugin, ['/orders/7']],
@@ -111,6 +135,22 @@ function testUpdates(visit) {
     await tab.findUpdate('v1', 2);
     const { path, version } = await tab.go();
     assert.deepEqual([path, version, ...(await tab.parts())], ['/orders/7', 'v1', 'v1', 'v1']);
+  });
+
+  test('a form that leads to no page leaves the app in place while a version waits', async (t) => {
+    const { host, tab } = await visit(t, plugin.v1);
+    host.files = plugin.v2;
+    await tab.findUpdate('v2');
+    host.intercept = ({ pathname }, response) =>
+      (pathname === '/export' && response.writeHead(303, { location: '/exports/7' }).end()) ||
+      (pathname === '/exports/7' && response.writeHead(204).end());
+    await tab.page.evaluate(() => {
+      const form = document.createElement('form');
+      document.body.append(Object.assign(form, { method: 'post', action: '/export' }));
+      form.submit();
+    });
+    await until('the host has the request', () => host.asked.includes('/exports/7'));
+    assert.equal(await tab.page.evaluate(() => globalThis.app?.version), 'v1');
   });
 
   test('a second tab keeps its version, and a polled file stays with that version', async (t) => {

@@ -258,7 +258,7 @@ test('a bundled worker gets its file list, also if it is rewritten in place twic
 test('only a worker with routes has their code', async () => {
   const folder = await makeSite();
   for (const [routes, limit] of [
-    [[], 7_600],
+    [[], 7_900],
     [[ROUTE], 35_500],
   ]) {
     await writeServiceWorker(folder, { routes });

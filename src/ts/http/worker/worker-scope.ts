@@ -4,6 +4,8 @@
 export interface WorkerEvent {
   readonly request: Request;
   readonly data?: unknown;
+  /** Only Chromium has it. */
+  readonly isReload?: boolean;
   waitUntil(work: Promise<unknown>): void;
   respondWith(response: Promise<Response>): void;
   addRoutes?(routes: object[]): Promise<void>;
