@@ -1,0 +1,94 @@
+/** Loaders that use the signal of their caller instead of their own, in both classes. */
+import assert from 'node:assert/strict';
+
+import '../../../lib/untracked.mjs';
+import { load } from '../../../lib/package.mjs';
+import { elapse } from '../../../lib/time/virtual-time.mjs';
+import { slow, test } from '../../lib/two-clients.mjs';
+
+const { TTLCache } = await load();
+
+/** The error of each client for a request that was aborted with `reason`. */
+const ERRORS = {
+  fetch: (reason) => reason,
+  'a wrapper': (cause) => new Error('no user', { cause }),
+  axios: () => new Error('canceled'),
+};
+
+/** Resolves with `value` after a second, or rejects when `signal` aborts. */
+function request(value, signal, errorOf) {
+  return new Promise((resolve, reject) => {
+    signal.addEventListener('abort', () => reject(errorOf(signal.reason)));
+    elapse(1_000).then(() => resolve(value));
+  });
+}
+
+const CALLS = {
+  getOrSet: (cache, loader, options) => cache.getOrSet('a', loader, options),
+  getOrSetMany: async (cache, loader, options) =>
+    (await cache.getOrSetMany(['a', 'b'], async () => ({ a: await loader(), b: 0 }), options)).get(
+      'a',
+    ),
+};
+
+const CACHES = {
+  TTLCache: ({ logged }) => new TTLCache({ logger: { error: (error) => logged.push(error) } }),
+  DistributedCache: ({ a }) => a,
+};
+
+for (const [name, open] of Object.entries(CACHES)) {
+  for (const [method, call] of Object.entries(CALLS)) {
+    const get = (
+      cache,
+      value,
+      { signal } = new AbortController(),
+      options = {},
+      errorOf = ERRORS.fetch,
+    ) => call(cache, () => request(value, signal, errorOf), { ...options, signal });
+
+    for (const when of ['just before', 'after']) {
+      test(`${method} does not get the abort of another call ${when} it: ${name}`, async (all) => {
+        const cache = open(all);
+        const first = new AbortController();
+        const aborted = assert.rejects(get(cache, 1, first), { name: 'AbortError' });
+        await elapse(100);
+        const early = when === 'after' ? get(cache, 2) : undefined;
+        await elapse(100);
+        first.abort();
+        assert.equal(await (early ?? get(cache, 2)), 2);
+        await aborted;
+        assert.deepEqual(all.logged, []);
+      });
+    }
+
+    for (const [client, errorOf] of Object.entries(ERRORS)) {
+      test(`${method} neither keeps nor logs the abort of ${client}: ${name}`, async (all) => {
+        const cache = open(all);
+        const options = name === 'TTLCache' ? { cacheErrors: '1m' } : {};
+        const first = new AbortController();
+        const aborted = assert.rejects(get(cache, 1, first, options, errorOf), {
+          name: 'AbortError',
+        });
+        await elapse(100);
+        first.abort();
+        await aborted;
+        await elapse(100);
+        assert.equal(await get(cache, 2, undefined, options), 2);
+        assert.deepEqual(all.logged, []);
+      });
+    }
+
+    test(`${method} gets a real error of the source, also after an abort: ${name}`, async (all) => {
+      const cache = open(all);
+      const loader = slow(1_000, new Error('down'));
+      const first = new AbortController();
+      const aborted = call(cache, loader, { signal: first.signal }).catch(({ name }) => name);
+      await elapse(100);
+      const others = [1, 2, 3].map(() => assert.rejects(call(cache, loader), /down/));
+      await elapse(100);
+      first.abort();
+      await Promise.all(others);
+      assert.deepEqual([await aborted, loader.runs], ['AbortError', 1]);
+    });
+  }
+}
