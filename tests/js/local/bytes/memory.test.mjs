@@ -114,6 +114,25 @@ test('where memory cannot grow, a set is ERR_CACHE_MEMORY and nothing has change
   compare(full);
 });
 
+for (const [method, ...args] of [['delete', 'early'], ['invalidateTags', 'tag'], ['clear']]) {
+  test(`a cache of values that has no memory for ${method} no longer serves the entry`, async () => {
+    const state = { memory: undefined };
+    const restore = watchInstances((memory) => (state.memory = memory));
+    const { TTLCache } = await loadFresh();
+    const cache = new TTLCache();
+    const store = cache.sync;
+    store.set('early', 'bird', { tags: ['tag'] });
+    restore();
+    state.memory.grow(PAGES_MAX - state.memory.buffer.byteLength / 2 ** 16);
+    const fillUp = () => {
+      for (let at = 0; at < 1_000_000; at++) store.set(`key ${at}`, at);
+    };
+    assert.throws(fillUp, WebAssembly.RuntimeError);
+    await assert.rejects(cache[method](...args), WebAssembly.RuntimeError);
+    assert.throws(() => store.get('early'), { code: 'ERR_CACHE_MEMORY' });
+  });
+}
+
 test('a cache that ran out of memory works again once an entry is removed', async () => {
   const full = await fill();
   const { cache, store, held } = full;
