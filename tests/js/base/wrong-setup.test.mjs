@@ -103,7 +103,7 @@ test('clear of a response cache rejects a URL or a filter, and removes nothing',
 
 test('LRUCache throws for a TTL or a key that it would ignore, and changes nothing', () => {
   const lru = new LRUCache({ max: 9 }).set('a', 1).set('b', 2);
-  for (const ttl of [1000, '1m', new Date(), { maxAge: 1000 }, { ttl: '1m' }]) {
+  for (const ttl of [-1, '1m', new Date(), { maxAge: 1000 }, { ttl: '1m' }]) {
     assert.throws(() => lru.set('a', 3, ttl), { code, message: /set\(key, value, \{ ttl/ });
   }
   assert.throws(() => lru.clear('a'), { code, message: /use delete/ });
@@ -112,6 +112,18 @@ test('LRUCache throws for a TTL or a key that it would ignore, and changes nothi
   assert.deepEqual(['a', 'c'].map(lru.delete, lru), [true, false]);
   new Set(['b']).forEach(lru.delete, lru);
   assert.equal(lru.size, 0);
+});
+
+test('sync has no invalidateTags that would take a tag for a list of letters', () => {
+  assert.throws(() => cache.sync.invalidateTags('users'), /not a function/);
+});
+
+test('LRUCache takes the TTL that Keyv passes as the third argument of set', () => {
+  let now = 1;
+  const lru = new LRUCache({ max: 9, ttlResolution: 0, perf: { now: () => now } });
+  assert.equal(lru.set('a', 1, 1000).get('a'), 1);
+  now += 1001;
+  assert.equal(lru.get('a'), undefined);
 });
 
 test("LRUCache accepts a subclass's options, and both names of an option", () => {
