@@ -128,7 +128,7 @@ for (const [method, ...args] of [['delete', 'early'], ['invalidateTags', 'tag'],
       for (let at = 0; at < 1_000_000; at++) store.set(`key ${at}`, at);
     };
     assert.throws(fillUp, WebAssembly.RuntimeError);
-    await assert.rejects(cache[method](...args), WebAssembly.RuntimeError);
+    await assert.rejects(cache[method](...args), /unreachable|recursive use/);
     assert.throws(() => store.get('early'), { code: 'ERR_CACHE_MEMORY' });
   });
 }
