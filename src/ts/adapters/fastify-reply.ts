@@ -153,8 +153,9 @@ export function setHead(reply: FastifyReplyLike, status: number, headers: FieldM
 }
 
 /**
- * Returns a copy of a stored body: a string if the handler's was one, else bytes. If no `onSend`
- * hook of the app gets it, it `isUnseen`, and the stored bytes are sent as they are.
+ * Returns a copy of a stored body: a string if the handler's was one, else bytes.
+ * @param isUnseen Whether no `onSend` hook of the app gets the payload. The stored bytes are then
+ * returned without a copy.
  */
 export function payloadOf(
   status: number,
