@@ -133,6 +133,14 @@ for (const name of ['responseCache in Hono', 'responseCache in Fastify']) {
     await pagesOf(t, APPS[name], nameUser, requests, { partition });
     assert.deepEqual([...new Set(seen)], [null, 'ada']);
   });
+
+  test(`${name}: a client cannot hide a cookie from partition with the mark`, async (t) => {
+    const languageOf = (headers) => /lang=(\w+)/.exec(headers.get('cookie'))?.[1] ?? 'en';
+    const partition = ({ headers }) => languageOf(headers);
+    const requests = ['a=,;,; lang=de', 'a=1', 'a=1'].map((cookie) => ({ cookie }));
+    const pages = await pagesOf(t, APPS[name], languageOf, requests, { partition });
+    assert.deepEqual(pages, ['de 1', 'en 2', 'en 2']);
+  });
 }
 
 test("a request of a Hono app to itself does not take the client's headers from env", async (t) => {

@@ -8,6 +8,7 @@
 
 import { memoized } from '../base/memoized.js';
 import { RECEIVED } from '../http/rules/received.js';
+import { blockOfNode } from './field-map.js';
 
 /** The same string for the same name, which is much faster to look up than a new one. */
 const lowerCaseOf = /* @__PURE__ */ memoized((name) => name.toLowerCase());
@@ -22,7 +23,7 @@ const NORMALIZED = /^(host|content-length|accept|accept-language|user-agent)$/;
  * Returns what to append to the fields that differ from those of Node's request; `undefined`
  * without any. `valueOf` returns the current value of a field.
  */
-export function removedFields(
+function removedFields(
   request: unknown,
   valueOf: (name: string) => unknown,
 ): Record<string, string> | undefined {
@@ -48,6 +49,23 @@ export function removedFields(
     removed[name] = (removed[name] ?? '') + (isNormalized ? '' : RECEIVED) + received;
   }
   return removed;
+}
+
+/**
+ * Returns a header block with lines for the values of Node's request that it has lost. Returns
+ * `undefined` if the block itself has the mark, and the request must then bypass the cache:
+ * `partition` would not see what follows the mark, although the handler does.
+ */
+export function blockWithRemoved(
+  block: string,
+  request: unknown,
+  valueOf: (name: string) => unknown,
+): string | undefined {
+  if (block.includes(RECEIVED)) {
+    return undefined;
+  }
+  const removed = removedFields(request, valueOf);
+  return removed === undefined ? block : block + blockOfNode(removed)!;
 }
 
 /** Returns `fields`, or a copy with the values of Node's request that they have lost. */

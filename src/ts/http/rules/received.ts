@@ -6,7 +6,7 @@
 import { copyRequest } from './copy-request.js';
 import { headPairs, headText } from './fields.js';
 
-/** It has only separators, so it adds no cookie. */
+/** It has only separators, so it adds no cookie. `responseCache` skips requests that contain it. */
 export const RECEIVED = ',;,';
 
 /** Returns a request with the fields that the app has left, for code that trusts them. */
