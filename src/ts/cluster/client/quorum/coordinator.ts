@@ -27,6 +27,7 @@ import {
   IS_APART,
   IS_OVER,
   IS_PROVEN,
+  LATE,
   LEASE,
   MISS,
   NODE_STATES,
@@ -49,6 +50,7 @@ import {
   UP,
   WAKE,
 } from '../../../wasm/numbers/client.js';
+import { CHECK_FETCH_MS } from '../../../wasm/numbers/timing.js';
 import { closedError, type Failure } from '../../links/errors.js';
 import type { Session, SessionListener } from '../../links/session.js';
 import { startTimeout } from '../../links/timeout.js';
@@ -118,6 +120,8 @@ export class Coordinator implements SessionListener, FrameSource {
   /** The longest timeout of any request so far. `#allowedMs` is the nodes' current limit. */
   #longestMs: number;
   #allowedMs = 0;
+  /** The end of the pause of {@link #isResting}; 0 after a call. */
+  #restUntil = 0;
   #nextId = 1;
   #isStarted = false;
   #isClosed = false;
@@ -304,6 +308,12 @@ export class Coordinator implements SessionListener, FrameSource {
   }
 
   answered(session: Session, frame: number, status: number, bytes: Uint8Array): void {
+    const link = this.links[session.node]!;
+    link.isLate = status === LATE;
+    if (link.isLate) {
+      // By then the requests to the other nodes, and the checks, have ended too.
+      this.#restUntil = performance.now() + this.longestMs() + CHECK_FETCH_MS;
+    }
     this.#updateSession(session, this.#turn(FRAME_DONE, session.node, frame, status, bytes));
   }
 
@@ -329,11 +339,22 @@ export class Coordinator implements SessionListener, FrameSource {
   }
 
   takeFrame(node: number): Uint8Array {
-    return this.#isClosed ? NOTHING : this.#core.take(node);
+    return this.#isClosed || this.#isResting(node) ? NOTHING : this.#core.take(node);
   }
 
   setFull(node: number, isFull: boolean): void {
     this.#turn(FULL, node, Number(isFull));
+  }
+
+  /**
+   * Whether a silent HTTP node gets no request now. A request of `fetch` keeps the process alive, so
+   * greetings without a pause would never let a script end. Any call ends the pause.
+   */
+  #isResting(node: number): boolean {
+    if (this.links[node]?.isLate !== true || this.#requests.size + this.#connects.size > 0) {
+      return false;
+    }
+    return performance.now() < this.#restUntil;
   }
 
   /** Returns the states of the nodes, as the module knows them. */
@@ -361,6 +382,7 @@ export class Coordinator implements SessionListener, FrameSource {
   }
 
   #recordCall(): void {
+    this.#restUntil = 0;
     for (const link of this.links) {
       link.recordCall();
     }
@@ -434,7 +456,7 @@ export class Coordinator implements SessionListener, FrameSource {
       if ((output.dials >>> node) & 1) {
         link.dial();
       }
-      if ((output.checks >>> node) & 1) {
+      if ((output.checks >>> node) & 1 && !this.#isResting(node)) {
         link.check();
       }
     });

@@ -52,6 +52,8 @@ export class NodeLink {
   session: Session | undefined;
   /** The longest TTL that the node has stated. */
   maxTtlMs = Infinity;
+  /** Whether the last HTTP request that has ended got no response in time. */
+  isLate = false;
   #isStopped = false;
   readonly #member: ClusterMember;
   readonly #endpoint: Endpoint;
