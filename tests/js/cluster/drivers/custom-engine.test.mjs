@@ -116,7 +116,9 @@ virtualTest('a driver that throws or hangs gives ERR_CACHE_CONNECTION', async ()
   ];
   for (const [fault, message] of faults) {
     for (const [method, call] of Object.entries(CALLS)) {
-      const cache = cacheOn(Object.assign(new MemoryDriver(), { [method]: fault }));
+      // A `clear` that fails alone is no outage.
+      const methods = { [method]: fault, ...(method === 'clear' && { delete: fault }) };
+      const cache = cacheOn(Object.assign(new MemoryDriver(), methods));
       await assert.rejects(call(cache), { code: 'ERR_CACHE_CONNECTION', message });
     }
     const cache = cacheOn(Object.assign(new MemoryDriver(), { get: fault }));
@@ -350,4 +352,41 @@ virtualTest('with maxLoadTime a load of over a minute runs once, and is stored',
   let loads = 0;
   const load = () => elapse(longer(70_000, 29 * 60_000)).then(() => ++loads);
   assert.deepEqual(await Promise.all(caches.map((cache) => cache.getOrSet('k', load))), [1, 1]);
+});
+
+for (const whenUnavailable of ['fail', 'load']) {
+  virtualTest(`a clear that always throws blocks no other call: ${whenUnavailable}`, async () => {
+    const { cache, driver } = pair({ ...LOAD, whenUnavailable });
+    driver.clear = () => Promise.reject(new Error('not implemented'));
+    await cache.set('k', 1);
+    await assert.rejects(cache.clear(), { code: 'ERR_CACHE_UNSUPPORTED', message: /implemented/ });
+    assert.deepEqual([await cache.set('k', 2), await cache.get('k')], [true, 2]);
+    await cache.close();
+  });
+
+  virtualTest(`a clear is retried while deletes fail too: ${whenUnavailable}`, async () => {
+    const { cache, other, driver } = pair({ ...LOAD, whenUnavailable });
+    await cache.set('k', 1);
+    driver.before = (method) => method !== 'get' && Promise.reject(new Error('read-only'));
+    const code = await cache.clear().catch((error) => error.code);
+    assert.equal(code, whenUnavailable === 'fail' ? 'ERR_CACHE_CONNECTION' : undefined);
+    assert.deepEqual([await cache.get('k'), await other.get('k')], [undefined, 1]);
+    driver.before = () => {};
+    await elapse(1000);
+    assert.equal(await other.get('k'), undefined);
+    await cache.close();
+  });
+}
+
+virtualTest("with 'load', a pending clear that fails alone serves nothing older", async () => {
+  const { cache, driver } = pair(LOAD);
+  await cache.set('k', 'old');
+  driver.before = () => Promise.reject(new Error('down'));
+  await cache.clear();
+  driver.before = (method) => method === 'clear' && Promise.reject(new Error('locked'));
+  await elapse(1000);
+  assert.equal(await cache.getOrSet('k', () => 'new'), 'new');
+  assert.equal(await cache.set('l', 1), false);
+  driver.before = () => {};
+  await cache.close();
 });

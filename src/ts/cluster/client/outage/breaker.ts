@@ -121,3 +121,12 @@ export function throwFromClear(error: unknown): never {
   }
   throw error;
 }
+
+/**
+ * Throws the error of a `clear` that an outage has left pending. It has to stay pending, since its
+ * caller may rely on it. So a refusal counts as part of the outage, and `'load'` still loads.
+ */
+export function throwFromPendingClear(error: unknown): never {
+  const { code, cause } = error as CacheError;
+  throw code === 'ERR_CACHE_UNSUPPORTED' && isTemporary(cause) ? cause : error;
+}
