@@ -299,7 +299,15 @@ for (const [name, hostOf] of Object.entries(HOSTS)) {
   });
 }
 
-test('a write that fails for another reason than its size keeps the older value', async (t) => {
+test('a value with a __proto__ key removes the older one', async (t) => {
+  const store = apolloCache(open(t));
+  await store.set('k', 'old');
+  const writing = store.set('k', JSON.parse('{"__proto__":1}'));
+  await assert.rejects(writing, { code: 'ERR_CACHE_SERIALIZATION' });
+  assert.equal(await store.get('k'), undefined);
+});
+
+test('a write that fails for another reason than its size or data keeps the older value', async (t) => {
   const store = apolloCache(open(t));
   await store.set('k', 'old');
   await assert.rejects(store.set('k', Symbol()), { code: 'ERR_CACHE_SERIALIZATION' });

@@ -239,6 +239,48 @@ test('a loaded value that cannot be encoded rejects all callers', async ({ open,
   await assertAllReject();
 });
 
+const WITH_PROTO = '{"__proto__":{"isAdmin":true}}';
+const TOO_DEEP = `${'['.repeat(20_000)}${']'.repeat(20_000)}`;
+const TYPES = {
+  Url: { is: (it) => it instanceof URL, encode: String, decode: (it) => new URL(it) },
+};
+
+for (const [what, text, options] of [
+  ['a __proto__ key', WITH_PROTO, LOAD],
+  ["a __proto__ key and 'fail'", WITH_PROTO, FAIL],
+  ['a __proto__ key and types', WITH_PROTO, { types: TYPES }],
+  ['too deep nesting', TOO_DEEP, LOAD],
+  ['too deep nesting and types', TOO_DEEP, { types: TYPES }],
+  ['a number that jsonCodec refuses', '[1e999]', { codec: jsonCodec }],
+]) {
+  test(`getOrSet returns JSON with ${what}, and does not store it`, async ({ open }) => {
+    const { cache } = await open(options);
+    const errors = [];
+    cache.on('error', ({ error }) => errors.push(error.code));
+    await cache.set('k', 'older', { staleIfError: '1h' });
+    await cache.expire('k');
+    const rest = () => ({ at: new Date(0), ids: new Map([[1, new Set([2])]]) });
+    const loader = slow(10, { json: JSON.parse(text), cart: { price: 1000 }, ...rest() });
+    const checkout = async () => {
+      const row = await cache.getOrSet('k', loader);
+      row.cart.price *= 0.9;
+      return row;
+    };
+    const rows = await Promise.all([checkout(), checkout(), checkout()]);
+    for (const { json, cart, ...others } of rows) {
+      assert.deepEqual([cart.price, others, json.isAdmin], [900, rest(), undefined]);
+      assert.deepEqual(Object.keys(json), Object.keys(JSON.parse(text)));
+    }
+    assert.equal(new Set(rows.map(({ at }) => at)).size, 3);
+    assert.deepEqual([loader.runs, errors], [1, [SERIALIZATION.code]]);
+    assert.equal(await cache.getEntry('k', { allowStale: true }), undefined);
+
+    const many = await cache.getOrSetMany(['l', 'm'], () => ({ l: rows[0], m: 1 }));
+    assert.deepEqual([many.get('l') === rows[0], await cache.get('m')], [true, 1]);
+    await assert.rejects(cache.set('k', rows[0]), SERIALIZATION);
+  });
+}
+
 for (const consistency of ['quorum', 'one']) {
   const name = `an entry that cannot be decoded is a miss and stays, with ${consistency}`;
   test(name, async ({ open, other, logged }) => {
