@@ -142,7 +142,7 @@ impl ClientError {
 }
 
 /// What the errors of Redis and NATS say about a login or a command that they refuse.
-const REFUSALS: [&str; 8] = [
+const REFUSALS: [&str; 10] = [
     "noauth",
     "wrongpass",
     "authentication",
@@ -151,6 +151,8 @@ const REFUSALS: [&str; 8] = [
     "acl failure",
     "user executing the script",
     "unknown command",
+    "unknown redis command",
+    "unsupported command",
 ];
 
 impl fmt::Debug for ClientError {
