@@ -61,6 +61,19 @@ for (const [name, open] of Object.entries(CACHES)) {
       });
     }
 
+    test(`${method} outlasts several callers that abort in turn: ${name}`, async (all) => {
+      const cache = open(all);
+      const leaving = [1, 2, 3].map(() => new AbortController());
+      const aborted = leaving.map((one) => get(cache, 1, one).catch(({ name }) => name));
+      const last = get(cache, 2).catch(({ name }) => name);
+      for (const one of leaving) {
+        await elapse(100);
+        one.abort();
+      }
+      assert.equal(await last, 2);
+      assert.deepEqual(await Promise.all(aborted), Array(3).fill('AbortError'));
+    });
+
     for (const [client, errorOf] of Object.entries(ERRORS)) {
       test(`${method} neither keeps nor logs the abort of ${client}: ${name}`, async (all) => {
         const cache = open(all);
