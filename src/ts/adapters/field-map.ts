@@ -1,7 +1,7 @@
 /** Header fields for the adapters of Hono and Fastify. */
 
 import { memoized } from '../base/memoized.js';
-import { headPairs } from '../http/rules/fields.js';
+import { headPairs, isValidField, type Field } from '../http/rules/fields.js';
 
 /** The fields of a message of Node. */
 export type NodeFields = Record<string, number | string | string[] | undefined>;
@@ -97,26 +97,21 @@ export class FieldMap {
   /** Returns the header block. */
   toBlock(): string {
     let block = '';
-    this.forEach((value, name) => (block += lineOf(name, value)));
+    this.forEach((value, name) => (block += `${name}:${inOneLine(value)}\n`));
     return block;
   }
 }
 
-/** Returns the header block of a request of Node, or `undefined` if a value has no text. */
-export function blockOfNode(given: NodeFields): string | undefined {
-  let block = '';
+/** Returns the fields of a request of Node, or `undefined` if a value has no text. */
+export function listOfNode(given: NodeFields): Field[] | undefined {
+  const fields: Field[] = [];
   try {
-    forEachOfNode(given, (value, name) => (block += lineOf(name, value)));
+    forEachOfNode(given, (value, name) => fields.push([name, inOneLine(value)]));
   } catch {
     // A hook has set an object without a prototype.
     return undefined;
   }
-  return block;
-}
-
-/** Whether a `Request` can have this field. Hooks can set any, such as a user's Japanese name. */
-export function isValidField([name, value]: readonly [string, string]): boolean {
-  return /^[\w!#$%&'*+.^`|~-]+$/.test(name) && !/[\0\r\u0100-\uffff]/.test(value);
+  return fields;
 }
 
 /** Whether a `Request` can have all fields of a header block. */
@@ -146,6 +141,6 @@ function forEachOfNode(given: NodeFields, visit: (value: string, name: string) =
 }
 
 /** A line feed that a program has put into a value must not begin another field. */
-function lineOf(name: string, value: string): string {
-  return `${name}:${value.includes('\n') ? value.replaceAll('\n', ' ') : value}\n`;
+function inOneLine(value: string): string {
+  return value.includes('\n') ? value.replaceAll('\n', ' ') : value;
 }

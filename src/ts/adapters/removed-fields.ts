@@ -7,8 +7,9 @@
  */
 
 import { memoized } from '../base/memoized.js';
+import type { Field } from '../http/rules/fields.js';
 import { RECEIVED } from '../http/rules/received.js';
-import { blockOfNode } from './field-map.js';
+import { listOfNode } from './field-map.js';
 
 /** The same string for the same name, which is much faster to look up than a new one. */
 const lowerCaseOf = /* @__PURE__ */ memoized((name) => name.toLowerCase());
@@ -52,20 +53,20 @@ function removedFields(
 }
 
 /**
- * Returns a header block with lines for the values of Node's request that it has lost. Returns
- * `undefined` if the block itself has the mark, and the request must then bypass the cache:
- * `partition` would not see what follows the mark, although the handler does.
+ * Returns a list of fields with the values of Node's request that it has lost. Returns `undefined`
+ * if the list itself has the mark, and the request must then bypass the cache: `partition` would
+ * not see what follows the mark, although the handler does.
  */
-export function blockWithRemoved(
-  block: string,
+export function listWithRemoved(
+  fields: Field[],
   request: unknown,
   valueOf: (name: string) => unknown,
-): string | undefined {
-  if (block.includes(RECEIVED)) {
+): Field[] | undefined {
+  if (fields.some((field) => field[1].includes(RECEIVED))) {
     return undefined;
   }
   const removed = removedFields(request, valueOf);
-  return removed === undefined ? block : block + blockOfNode(removed)!;
+  return removed === undefined ? fields : [...fields, ...listOfNode(removed)!];
 }
 
 /** Returns `fields`, or a copy with the values of Node's request that they have lost. */
