@@ -117,7 +117,7 @@ export function listOfNode(given: NodeFields): Field[] | undefined {
 /** Whether a `Request` can have all fields of a header block. */
 export const isValidBlock = (block: string): boolean => headPairs(block).every(isValidField);
 
-/** Returns a name in lower case; false for a field of one connection or a pseudo-field of HTTP/2. */
+/** Returns a name in lower case; false for a hop-by-hop field or a pseudo-field of HTTP/2. */
 const ownNameOf = /* @__PURE__ */ memoized(
   (name) => name[0] !== ':' && !OF_CONNECTION.has(name) && name.toLowerCase(),
 );

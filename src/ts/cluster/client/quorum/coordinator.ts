@@ -347,8 +347,8 @@ export class Coordinator implements SessionListener, FrameSource {
   }
 
   /**
-   * Whether a silent HTTP node gets no request now. A request of `fetch` keeps the process alive, so
-   * greetings without a pause would never let a script end. Any call ends the pause.
+   * Whether a silent HTTP node gets no request now. A request of `fetch` keeps the process alive,
+   * so greetings without a pause would never let a script end. Any call ends the pause.
    */
   #isResting(node: number): boolean {
     if (this.links[node]?.isLate !== true || this.#requests.size + this.#connects.size > 0) {
