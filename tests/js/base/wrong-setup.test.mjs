@@ -114,8 +114,13 @@ test('LRUCache throws for a TTL or a key that it would ignore, and changes nothi
   assert.equal(lru.size, 0);
 });
 
-test('sync has no invalidateTags that would take a tag for a list of letters', () => {
-  assert.throws(() => cache.sync.invalidateTags('users'), /not a function/);
+test('sync.invalidateTags does not take a tag for a list of letters', async () => {
+  const tagged = new TTLCache();
+  await tagged.set('user', 1, { tags: ['users'] });
+  await tagged.set('other', 2, { tags: ['u'] });
+  assert.throws(() => tagged.sync.invalidateTags(['users']), { code, message: /pass strings/ });
+  assert.equal(tagged.sync.invalidateTags('users'), 1);
+  assert.deepEqual([await tagged.get('user'), await tagged.get('other')], [undefined, 2]);
 });
 
 test('LRUCache takes the TTL that Keyv passes as the third argument of set', () => {
