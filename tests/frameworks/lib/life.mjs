@@ -45,6 +45,16 @@ export async function liveThrough(t, browser, site, folders) {
   return table;
 }
 
+/**
+ * Runs in each page, and notes its uncaught errors. The driver's `pageerror` would also have those
+ * of the previous page, whose running requests fail in Firefox when it is left.
+ */
+function noteErrors() {
+  const note = () => (globalThis.hasThrown = true);
+  addEventListener('error', note);
+  addEventListener('unhandledrejection', note);
+}
+
 /** A browser profile with one tab. */
 class Visitor {
   #site;
@@ -63,7 +73,7 @@ class Visitor {
     // Playwright drives Chromium, and Puppeteer Firefox.
     this.#profile = await (browser.newContext?.() ?? browser.createBrowserContext());
     this.#tab = await this.#profile.newPage();
-    this.#tab.on('pageerror', () => (this.#hasFailed = true));
+    await (this.#tab.addInitScript ?? this.#tab.evaluateOnNewDocument).call(this.#tab, noteErrors);
     this.#tab.on('console', (message) => {
       // Some frameworks catch the error of a page that cannot read its data, and log it.
       this.#hasFailed ||= /hydrat|Cannot read properties/i.test(message.text());
@@ -131,12 +141,13 @@ class Visitor {
   #resultFor(page, heard) {
     const read = () => [
       globalThis.started,
+      globalThis.hasThrown,
       (document.querySelector('h1') ?? document.body)?.textContent.trim(),
     ];
     return until(`${page} has a result`, async () => {
       // The tab may be in the middle of a navigation.
-      const [started, heading] = await this.#tab.evaluate(read).catch(() => []);
-      if (this.#hasFailed || /^(5\d\d|failed|not found)/.test(heading)) return 'error';
+      const [started, hasThrown, heading] = await this.#tab.evaluate(read).catch(() => []);
+      if (hasThrown || this.#hasFailed || /^(5\d\d|failed|not found)/.test(heading)) return 'error';
       if (started === page) return /^\w+ (old|new) \1$/.exec(heading)?.[1] ?? 'error';
       const asked = this.#host.unanswered?.slice(heard) ?? [];
       return asked.some(({ url }) => this.#site.dataUrl?.test(url)) && 'waits';
