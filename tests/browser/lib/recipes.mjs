@@ -117,9 +117,9 @@ export async function makeApp(name) {
   for (const file of EXAMPLE) {
     files[file] = await readFile(inRoot('examples/sessions', file), 'utf8');
   }
-  // The only other code block is the hook that tests/adapters/react.test.mjs tests.
+  // The guides have no other code block.
   const blocks = await Promise.all([CACHE, SESSIONS].map(unrunExamples));
-  assert.equal(blocks.flat().length, Object.keys(PLACES).length + 1);
+  assert.equal(blocks.flat().length, Object.keys(PLACES).length);
   // The tests count requests, so no entry may expire during a test.
   files['cache.ts'] = files['cache.ts'].replace("defaultTtl: '1m'", "defaultTtl: '1d'");
   const manifest = JSON.stringify({ type: 'module' });
