@@ -261,6 +261,30 @@ for (const [runtime, name, value] of [
     assert.equal(await caches.without.get('without'), undefined);
     assert.equal(await caches.with.get('with'), 'late');
   });
+
+  testOn('memory', 'engine')(`on ${runtime}, each lost load is repeated`, async ({ open }) => {
+    const keys = ['i', 'j', 'k'];
+    const before = Object.getOwnPropertyDescriptor(globalThis, name);
+    Object.defineProperty(globalThis, name, { value, configurable: true });
+    try {
+      for (const cache of [open(), open({ waitUntil() {} })]) {
+        await cache.clear();
+        for (let round = 0; round < 2; round++) {
+          for (const key of keys) {
+            // A request that has ended never leaves its load. A patient caller has that effect.
+            cache.getOrSet(key, () => deferred().promise, PLAIN).catch(() => undefined);
+            cache.getOrSet(key, assert.fail).catch(() => undefined);
+          }
+          await elapse(150);
+        }
+        const loading = keys.map((key) => cache.getOrSet(key, slow(50, key), PLAIN));
+        assert.deepEqual(await Promise.all(loading), keys);
+      }
+    } finally {
+      delete globalThis[name];
+      if (before) Object.defineProperty(globalThis, name, before);
+    }
+  });
 }
 
 test('the call that has started a load passes it to waitUntil when it leaves', async ({ open }) => {
