@@ -126,6 +126,16 @@ export const PLATFORMS = {
     ...ids(random, 'x-arr-log-id client-ip x-client-ip x-client-port x-forwarded-tlsversion'),
     'max-forwards': '10',
   }),
+  'Azure Application Gateway and Kong': (visitor, random) => ({
+    ...forwarded(visitor),
+    ...ids(random, 'x-appgw-trace-id x-kong-request-id elastic-apm-traceparent'),
+  }),
+  'Google Cloud Functions': (visitor, random) => ({
+    ...forwarded(visitor),
+    ...ids(random, 'function-execution-id x-appengine-request-log-id x-appengine-api-ticket'),
+    ...ids(random, 'x-appengine-city x-appengine-citylatlong x-appengine-region'),
+    ...ids(random, 'x-appengine-user-ip x-appengine-timeout-ms x-cloud-trace-context'),
+  }),
   'Envoy with tracers': (visitor, random) => ({
     ...forwarded(visitor),
     ...ids(random, 'traceparent tracestate sentry-trace x-datadog-trace-id x-datadog-parent-id'),
