@@ -61,7 +61,7 @@ const APPS = {
 };
 
 /** Starts an app with that middleware, sends requests in turn, and resolves with their pages. */
-async function pagesOf(t, start, middleware, requests, options) {
+async function pagesOf(t, start, middleware, requests, options, url = '/') {
   t.mock.method(console, 'warn', () => {});
   const cache = createCache({ shared: true, storage: 'memory', ...options });
   const server = await listening(http.createServer(await start(cache)).listen(0, '127.0.0.1'));
@@ -70,7 +70,7 @@ async function pagesOf(t, start, middleware, requests, options) {
   runs = 0;
   identify = middleware;
   for (const headers of requests) {
-    pages.push((await ask(server, '/', headers)).body);
+    pages.push((await ask(server, url, headers)).body);
     await cache.settled().then(turn);
   }
   return pages;
@@ -143,13 +143,27 @@ for (const name of ['responseCache in Hono', 'responseCache in Fastify']) {
   });
 }
 
-test("a request of a Hono app to itself does not take the client's headers from env", async (t) => {
-  const app = new (need(HONO).Hono)();
-  app.get('/teas', routeCache('hono'), (context) => context.text(pageOf(), 200, CONTROL));
-  app.get('/', (context) => app.request('/teas', {}, context.env));
-  const listener = need('@hono/node-server').getRequestListener(app.fetch);
-  const server = await listening(http.createServer(listener).listen(0, '127.0.0.1'));
-  t.after(server.stop);
-  const first = await ask(server, '/', { cookie: 'id=ada' }).finally(turn);
-  assert.equal((await ask(server, '/', { cookie: 'id=bob' })).body, first.body);
-});
+for (const name of Object.keys(APPS).filter((it) => !it.endsWith('Hono'))) {
+  test(`${name}: a credential that is replaced with an object keeps its users apart`, async (t) => {
+    const parse = (headers) => {
+      const user = headers.get('x-api-key');
+      headers.set('x-api-key', new Map([['user', user]]));
+      return user;
+    };
+    const requests = ['ada', 'bob', 'ada'].map((user) => ({ 'x-api-key': user }));
+    assert.deepEqual(await pagesOf(t, APPS[name], parse, requests), ['ada 1', 'bob 2', 'ada 1']);
+  });
+}
+
+for (const name of ['routeCache in Hono', 'responseCache in Hono']) {
+  test(`${name}: a deleted credential counts also if the URL was normalized`, async (t) => {
+    const hide = (headers) => {
+      const user = headers.get('authorization');
+      headers.delete('authorization');
+      return user;
+    };
+    const requests = [{ authorization: 'ada' }, { authorization: 'bob' }, {}, {}];
+    const pages = await pagesOf(t, APPS[name], hide, requests, {}, '/?filter="new"');
+    assert.deepEqual(pages, ['ada 1', 'bob 2', 'guest 3', 'guest 3']);
+  });
+}

@@ -38,8 +38,7 @@ function removedFields(
     }
     const received = raw[at + 1]!;
     const current = valueOf(name) ?? undefined;
-    // An object is a parsed value.
-    if (current === received || typeof current === 'object') {
+    if (current === received) {
       continue;
     }
     const isNormalized = NORMALIZED.test(name);
@@ -79,7 +78,10 @@ export function withRemoved<F extends Readonly<Record<string, unknown>>>(
     return fields;
   }
   const both = Object.entries(removed).map(([name, rest]) => {
-    return [name, `${(fields[name] as string | undefined) ?? ''}${rest}`] as const;
+    const current = fields[name] ?? '';
+    // Middleware may have put a parsed value there, which has no text of its own.
+    const value = typeof current === 'object' ? [current, rest] : `${current as string}${rest}`;
+    return [name, value] as const;
   });
   return { ...fields, ...Object.fromEntries(both) };
 }
