@@ -225,13 +225,32 @@ test('a list that cannot be written causes one error event, and no call fails', 
   assert.deepEqual(await afterKill(name), { ada: 2, bob: 2 });
 });
 
-test('the keys of a batch share one open file, which is closed afterwards', async (t) => {
+/** Stops `Date.now`. Returns a function that moves it on by a millisecond. */
+function stopDate(t) {
+  let now = Date.now();
+  t.mock.method(Date, 'now', () => now);
+  return () => now++;
+}
+
+test('sets in a row share one open file, which is closed after the turn', async (t) => {
   const { name, cache } = await saved();
+  stopDate(t);
   const [opened, closed] = ['openSync', 'closeSync'].map((call) => t.mock.method(files, call));
-  await cache.setMany({ ada: 2, bob: 2 });
+  await cache.set('ada', 2);
+  await cache.set('bob', 2);
   await turn();
   assert.deepEqual([opened.mock.callCount(), closed.mock.callCount()], [1, 1]);
   assert.ok(statSync(listOf(name)).size > 0);
+});
+
+test('a list that another process removes during a long turn is made again', async (t) => {
+  const { name, cache } = await saved();
+  const tick = stopDate(t);
+  await cache.set('ada', 2);
+  files.rmSync(listOf(name));
+  tick();
+  await cache.set('bob', 2);
+  assert.equal(readFileSync(listOf(name), 'utf8'), '\n"deletebob"');
 });
 
 if (hasLinks) {
