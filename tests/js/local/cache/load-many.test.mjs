@@ -248,3 +248,20 @@ test('preSet of one key may wait for a later key of the batch', async () => {
   await cache.getOrSetMany(['user', 'team'], upper);
   assert.equal(await cache.get('user'), 'USER of TEAM');
 });
+
+test('getOrSetMany: the TTLs begin after a loader that blocks', async () => {
+  const cache = new TTLCache({ defaultTtl: '1h' });
+  await cache.start();
+  // After so many keys, calls share one reading of the clock.
+  for (const length of [40, 50, 100]) {
+    const keys = Array.from({ length }, (_, at) => `${length}:${at}`);
+    let loadedAt;
+    await cache.getOrSetMany(keys, () => {
+      loadedAt = Date.now() + 3;
+      while (Date.now() < loadedAt);
+      return keys.map((key) => [key, 1]);
+    });
+    const early = keys.filter((key) => cache.sync.getEntry(key).createdAt < loadedAt);
+    assert.deepEqual(early, []);
+  }
+});
