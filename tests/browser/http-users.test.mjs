@@ -23,6 +23,9 @@ const FILES = { 'index.html': '<!doctype html><html><head></head>home', 'file.js
 await write(generated, FILES);
 const routes = [{ match: '/api/*', strategy: 'NetworkFirst' }];
 await writeServiceWorker(generated, { routes });
+const later = path.join(project, 'later');
+await write(later, { ...FILES, 'file.json': 'later' });
+await writeServiceWorker(later, { routes });
 const released = path.join(project, 'released');
 await write(released, FILES);
 await (await loadPrevious('vite')).writeServiceWorker(released, { routes });
@@ -69,6 +72,19 @@ async function visit(t, folder) {
   };
   const setUser = (id) => tab.evaluate((id) => setUser(id), id);
   return { host, tab, get, offline, setUser };
+}
+
+/** Deploys a folder, and resolves when its worker has taken over. */
+async function update(host, tab, folder) {
+  host.folder = folder;
+  await findUpdate(tab);
+  const ask = async () => {
+    globalThis.next = (await navigator.serviceWorker.ready).waiting;
+    globalThis.next?.postMessage({ type: 'SKIP_WAITING' });
+    return globalThis.next !== null;
+  };
+  await until('the new version waits', () => tab.evaluate(ask));
+  await until('it is active', () => tab.evaluate(() => globalThis.next.state === 'activated'));
 }
 
 /** Resolves with whether Cache Storage has a body with this text. */
@@ -197,6 +213,37 @@ describe("setUser while the previous release's worker is active and this one wai
       (await navigator.serviceWorker.ready).waiting.postMessage({ type: 'SKIP_WAITING' });
     });
     await until('the bytes are gone', async () => !(await isStored(tab, 'Ada at')));
+  });
+});
+
+describe("setUser(null) after the previous release's worker has stored a user's responses", () => {
+  async function visitAsAda(t) {
+    const site = await visit(t, released);
+    await site.get('/api/a');
+    assert.equal(await site.offline('/api/a'), 'Ada');
+    return site;
+  }
+
+  test('they are removed when this release installs', async (t) => {
+    const { host, tab, offline, setUser } = await visitAsAda(t);
+    await setUser(null);
+    host.folder = generated;
+    await findUpdate(tab);
+    await until('the response is gone', async () => (await offline('/api/a')) === 'failed');
+  });
+
+  test("they are removed after the update, and a guest's outlast the next one", async (t) => {
+    const { host, tab, get, offline, setUser } = await visitAsAda(t);
+    await update(host, tab, generated);
+    await setUser(null);
+    assert.equal(await offline('/api/a'), 'failed');
+    await until('the bytes are gone', async () => !(await isStored(tab, 'Ada at')));
+    const url = '/api/news?cache-control=public';
+    host.name = 'guest';
+    await get(url);
+    await update(host, tab, later);
+    await setUser(null);
+    assert.equal(await offline(url), 'guest');
   });
 });
 

@@ -5,11 +5,16 @@ import { describe, wrongType } from './errors.js';
 const CACHE = 'tidecache/%user';
 /** The `type` of the message with which a page asks the worker to remove a user's responses. */
 export const FORGET = 'tidecache/forget';
+/**
+ * What `setUser(null)` stores; no encoded id equals it. It keeps a guest's responses apart from
+ * those that were stored before any call, which may be anybody's.
+ */
+export const GUEST = '%';
 
 /** The last call of `setUser`. Calls take effect in their order, also if nobody awaits them. */
 let lastChange: Promise<unknown> | undefined;
 
-/** Resolves with the id of the user, as a part of a URL; `''` if there is none. */
+/** Resolves with the id of the user, as a part of a URL; `''` before the first `setUser`. */
 export async function readUser(): Promise<string> {
   try {
     const stored = await caches.match('/', { cacheName: CACHE });
@@ -26,8 +31,8 @@ export async function readUser(): Promise<string> {
  * origin, and lasts until the next call. On a server it does nothing.
  *
  * Without a user, routes store only responses that a CDN would store. With one, they also store
- * personal responses, and serve them only to that user. When the id changes, everything that the
- * routes have stored before is removed. Precached files stay.
+ * personal responses, and serve them only to that user. The first call, and each change of the id,
+ * removes what the routes have stored before. Precached files stay.
  *
  * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT`: `id` is not a string, a number or `null`.
  * Nobody is signed in then.
@@ -39,7 +44,8 @@ export async function readUser(): Promise<string> {
  */
 export async function setUser(id: string | number | null): Promise<void> {
   const isId = typeof id === 'string' || Number.isFinite(id);
-  const change = (): Promise<void> => changeUser(isId ? encodeURIComponent(id!) : '');
+  const change = (): Promise<void> =>
+    changeUser(isId && id !== '' ? encodeURIComponent(id!) : GUEST);
   lastChange = lastChange?.then(change, change) ?? change();
   await lastChange;
   if (!isId && id !== null) {
@@ -63,9 +69,7 @@ async function changeUser(next: string): Promise<void> {
         worker?.postMessage({ type: FORGET, user });
       }
     }
-    if (next !== '') {
-      await (await caches.open(CACHE)).put('/', new Response(next));
-    }
+    await (await caches.open(CACHE)).put('/', new Response(next));
   } catch {
     // Without workers or space, no user is named, so routes store nothing personal.
   }
