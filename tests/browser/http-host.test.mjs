@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { after, describe, test } from 'node:test';
 
-import { makeProject } from '../lib/projects/project.mjs';
+import { makeProject, write } from '../lib/projects/project.mjs';
 import { loadPrevious } from '../lib/releases/releases.mjs';
 import { until } from '../lib/wait.mjs';
 import { BROWSERS, buildSite, startSessionHost, Tab } from './lib/session-site.mjs';
@@ -10,8 +10,18 @@ import { BROWSERS, buildSite, startSessionHost, Tab } from './lib/session-site.m
 const project = await makeProject('worker-host');
 const plugin = await buildSite(project, 'plugin');
 const command = await buildSite(project, 'command');
-const explicit = await buildSite(project, 'plugin', { options: { appShell: '/index.html' } });
-const released = await buildSite(project, 'plugin', { library: await loadPrevious('vite') });
+const buildFirst = (more) => buildSite(project, 'plugin', { ...more, versions: ['v1'] });
+const explicit = await buildFirst({ options: { appShell: '/index.html' } });
+const released = await buildFirst({ library: await loadPrevious('vite') });
+const routes = [{ match: '/admin', strategy: 'NetworkFirst' }];
+const routed = await buildFirst({ options: { routes } });
+await write(project, {
+  'custom.js': `import { createCache, NetworkFirst } from 'tidecache/http/lite';
+    const cache = createCache({ name: 'app' });
+    cache.precache(self.__WB_MANIFEST);
+    cache.listen({ fallback: new NetworkFirst() });`,
+});
+const custom = await buildFirst({ options: { source: '../custom.js' } });
 
 const answer = (response, status, title) =>
   response.writeHead(status, { 'content-type': 'text/html' }).end(`<title>${title}</title>`);
@@ -84,6 +94,19 @@ function testNavigations(visit) {
     assert.equal((await tab.go('/#top')).title, 'refused');
   });
 
+  test('a route for pages lets the dialog for a password open', async (t) => {
+    for (const builds of [custom, routed]) {
+      const { host, tab } = await visit(t, builds.v1);
+      // The driver also answers for an icon, for which no browser opens a dialog.
+      host.intercept = ({ pathname }, response) =>
+        pathname === '/admin' &&
+        !response.req.headers.authorization &&
+        answer(response.setHeader('www-authenticate', 'Basic realm="app"'), 401, 'refused');
+      await tab.page.authenticate({ username: 'ada', password: 'secret' });
+      assert.equal((await tab.go('/admin#top')).title, 'admin');
+    }
+  });
+
   test('a second visit makes one request, and none with an explicit appShell', async (t) => {
     for (const [builds, expected] of [
       [plugin, ['/orders/7']],
@@ -135,6 +158,19 @@ function testUpdates(visit) {
     await tab.findUpdate('v1', 2);
     const { path, version } = await tab.go();
     assert.deepEqual([path, version, ...(await tab.parts())], ['/orders/7', 'v1', 'v1', 'v1']);
+  });
+
+  test('a reload that takes a waiting version keeps the scroll position', async (t) => {
+    const makeTall = (files) => ({
+      ...files,
+      '/index.html': `${files['/index.html']}<body style="height:9000px">`,
+    });
+    const { host, tab } = await visit(t, makeTall(plugin.v1));
+    await tab.page.evaluate(() => scrollTo(0, 2_000));
+    host.files = makeTall(plugin.v2);
+    await tab.findUpdate('v2');
+    assert.equal((await tab.go()).version, 'v2');
+    await until('the position is restored', () => tab.page.evaluate(() => scrollY === 2_000));
   });
 
   test('a form that leads to no page leaves the app in place while a version waits', async (t) => {

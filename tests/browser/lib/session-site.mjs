@@ -44,13 +44,13 @@ const tellerOf = (version) => `addEventListener('message', ({ ports: [port] }) =
  * Builds each version, and resolves with its files by path. `maker` is `'plugin'`, `'command'` or
  * `'none'`. The command gets a second page. `library` replaces today's `tidecache/vite`.
  */
-export async function buildSite(project, maker, { options, library } = {}) {
+export async function buildSite(project, maker, { options, library, versions = VERSIONS } = {}) {
   const { serviceWorker, writeServiceWorker } =
     library ?? createRequire(`${project}/`)('tidecache/vite');
   const root = await mkdtemp(path.join(project, 'site-'));
   const dist = path.join(root, 'dist');
   const builds = {};
-  for (const version of VERSIONS) {
+  for (const version of versions) {
     await write(root, sourcesOf(version));
     const plugins = maker === 'plugin' ? [serviceWorker(options)] : [];
     await build({ configFile: false, logLevel: 'error', plugins, root });

@@ -21,5 +21,9 @@ export function askForPassword({ mode, method, url }: Request, response: Respons
   return new Response(ASKING_PAGE, { headers: { 'content-type': 'text/html' } });
 }
 
+/** Whether a request is that page's own. It opens the dialog only if it is left to the browser. */
+export const opensDialog = ({ method, url }: Request): boolean =>
+  method === 'HEAD' && asked.has(url);
+
 const wantsPassword = ({ status, headers }: Response): boolean =>
   status === 401 && /(^|,)\s*(basic|digest)\b/i.test(headers.get('www-authenticate') ?? '');
