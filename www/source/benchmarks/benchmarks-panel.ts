@@ -152,7 +152,7 @@ function drawBars(
   most: number,
   width: number,
 ): SVGSVGElement {
-  const [step, left] = [30, 110];
+  const [step, left] = [30, 135];
   const svg = shape('svg', {
     viewBox: `0 0 ${width} ${rows.length * step}`,
     role: 'img',

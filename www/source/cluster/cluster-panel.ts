@@ -383,7 +383,7 @@ function codeFor({ nodes, copies, read, write }: Quorums): string {
   return `import { DistributedCache } from 'tidecache/cluster';
 
 const nodes = [\n${urls.join('')}];
-${make.replace('({', '({\n  nodes,')};
+${make.replace('({', "({\n  nodes,\n  token: 'YOUR-TOKEN',")};
 
 await cache.set('tide', 1);
 await cache.get('tide');`;
