@@ -76,13 +76,14 @@ test("directory: under Plug'n'Play, the next run serves what was not purged", as
       }
     }
     await getAll();
-    rmSync('responses', { recursive: true });
-    await getAll();
     await cache.purge({ url: 'https://origin.test/purged' });
+    // Only the second run deletes the directory, since the start after that is empty.
+    if (result.length === 1) {
+      rmSync('responses', { recursive: true });
+      await getAll();
+      await getAll();
+    }
     await cache.close();`);
   const all = ['small', 'large', 'purged'];
-  assert.deepEqual(results, [
-    [...all, ...all],
-    ['purged', ...all],
-  ]);
+  assert.deepEqual(results, [all, ['purged', ...all]]);
 });
