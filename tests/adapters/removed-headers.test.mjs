@@ -112,6 +112,18 @@ for (const [name, start] of Object.entries(APPS)) {
     assert.deepEqual(pages, ['ada 1', 'guest 2', 'ada 1']);
   });
 
+  test(`${name}: an overwritten Host or Accept keeps tenants and versions apart`, async (t) => {
+    for (const header of ['host', 'accept']) {
+      const hide = (headers) => {
+        const received = headers.get(header);
+        headers.set(header, 'same');
+        return received;
+      };
+      const requests = ['ada', 'bob', 'ada'].map((value) => ({ [header]: value }));
+      assert.deepEqual(await pagesOf(t, start, hide, requests), ['ada 1', 'bob 2', 'ada 1']);
+    }
+  });
+
   test(`${name}: a normalized language or a new request id costs no hits`, async (t) => {
     const normalize = (headers) => {
       headers.set('accept-language', 'en');

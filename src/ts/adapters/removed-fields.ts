@@ -18,7 +18,10 @@ const lowerCaseOf = /* @__PURE__ */ memoized((name) => name.toLowerCase());
 const OF_HTTP = /^(if-|range$|cache-control$|pragma$|(accept|transfer)-encoding$|upgrade$)/;
 
 /** Fields that name no user, and that apps normalize. Only their removal is undone. */
-const NORMALIZED = /^(host|content-length|accept|accept-language|user-agent)$/;
+const NORMALIZED = /^(host|content-length|accept-language|user-agent)$/;
+
+/** Holds an overwritten `Host`, which may name a tenant. The current one has to stay valid. */
+const RECEIVED_HOST = 'tidecache-received-host';
 
 /**
  * Returns what to append to the fields that differ from those of Node's request; `undefined`
@@ -41,12 +44,13 @@ function removedFields(
     if (current === received) {
       continue;
     }
-    const isNormalized = NORMALIZED.test(name);
+    const field = name === 'host' && current !== undefined ? RECEIVED_HOST : name;
+    const isNormalized = NORMALIZED.test(field);
     if (OF_HTTP.test(name) || (isNormalized && current !== undefined)) {
       continue;
     }
     removed ??= Object.create(null) as Record<string, string>;
-    removed[name] = (removed[name] ?? '') + (isNormalized ? '' : RECEIVED) + received;
+    removed[field] = (removed[field] ?? '') + (isNormalized ? '' : RECEIVED) + received;
   }
   return removed;
 }
