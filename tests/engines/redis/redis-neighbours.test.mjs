@@ -11,6 +11,8 @@ import { PROGRAMS, RedisServers } from '../../lib/servers/redis-servers.mjs';
 import { LONG_TIMEOUT_MS } from '../../lib/wait.mjs';
 import { connected, newCache, newRedisNode } from '../lib/caches.mjs';
 
+const SECRET = 'ada@example.com';
+
 const servers = await RedisServers.start(PROGRAMS.redis);
 const [server] = servers.servers;
 after(() => servers.stop());
@@ -67,6 +69,21 @@ for (const library of Object.keys(LIBRARIES)) {
   });
 }
 
+test('a read never returns the entry of a cache whose prefix overlaps', async (t) => {
+  const client = clientOf(t, 'ioredis');
+  const pages = open(t, client, 'web:');
+  const sessions = open(t, client, 'web:sessions:');
+  const refusal = { code: 'ERR_CACHE_SERIALIZATION', message: /prefix overlaps/ };
+  await sessions.set('x', SECRET);
+  await assert.rejects(pages.get('sessions:x'), refusal);
+  await assert.rejects(pages.getEntry('sessions:x'), refusal);
+  await assert.rejects(pages.getOrSet('sessions:x', assert.fail, { tags: ['t'] }), refusal);
+  assert.equal(await pages.getOrSet('sessions:x', () => 404, { whenUnavailable: 'load' }), 404);
+  assert.equal(await sessions.get('x'), SECRET);
+  await pages.getOrSet('sessions:forged', () => 404);
+  await assert.rejects(sessions.get('forged'), refusal);
+});
+
 test('keys lists the entries of the previous release, and the other way round', async (t) => {
   const client = clientOf(t, 'ioredis');
   const [cluster, redis] = await Promise.all(['cluster', 'redis'].map(loadPrevious));
@@ -76,6 +93,7 @@ test('keys lists the entries of the previous release, and the other way round', 
   await Promise.all([previous.set('old', 1), today.set('new', 1)]);
   for (const cache of [previous, today]) {
     assert.deepEqual((await keysOf(cache)).sort(), ['new', 'old']);
+    assert.deepEqual([await cache.get('new'), await cache.get('old')], [1, 1]);
   }
 });
 
@@ -109,8 +127,6 @@ const CHANNELS = {
   'node-redis': 'tracing:node-redis:command:start',
   ioredis: 'tracing:ioredis:command:start',
 };
-
-const SECRET = 'ada@example.com';
 
 const CACHES = {
   redisEngine: (t, client) => open(t, client, `traced-${t.name}:`),

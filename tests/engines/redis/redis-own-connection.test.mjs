@@ -10,6 +10,7 @@ import { createSentinel } from 'redis-oldest';
 
 import '../../lib/untracked.mjs';
 import { redisEngine } from '../../../pkg/redis.js';
+import { runFinalizers } from '../../lib/garbage.mjs';
 import { inRoot } from '../../lib/projects/project.mjs';
 import { TcpProxy } from '../../lib/proxy.mjs';
 import { LIBRARIES } from '../../lib/servers/redis-clients.mjs';
@@ -117,6 +118,37 @@ test('node-redis: a call that times out at a dead master of a Cluster reads the 
   const rediscover = t.mock.method(copy._slots, 'rediscover');
   await assert.rejects(cache.getMany(keys, { timeout: 50 }), { code: 'ERR_CACHE_CONNECTION' });
   assert.notEqual(rediscover.mock.callCount(), 0);
+});
+
+for (const library of ['node-redis', 'ioredis']) {
+  test(`${library}: the connection ends when its last cache is dropped without close`, async (t) => {
+    const proxy = await TcpProxy.forTest(t, server.port);
+    const client = CLIENTS[library].server([addressOf(proxy)]);
+    const open = () => newCache({ engine: redisEngine({ client, prefix: 'dropped:' }) });
+    const caches = [open(), open(), open()];
+    await Promise.all(caches.map((cache) => cache.getOrSet('k', () => 1)));
+    await caches.pop().close();
+    caches.length = 1;
+    await runFinalizers();
+    assert.equal(await caches[0].get('k'), 1);
+    assert.equal(proxy.connections.length, 1);
+    caches.length = 0;
+    await until('the connection has ended', async () => {
+      await runFinalizers();
+      return proxy.openConnections.length === 0;
+    });
+  });
+}
+
+test('node-redis: an idle copy of a Sentinel client that is not open ends', async (t) => {
+  const { cache, lines } = await setups.open(t, 'node-redis', 'sentinel');
+  await cache.set('k', 1);
+  t.mock.timers.enable({ apis: ['setTimeout'] });
+  await cache.get('k');
+  t.mock.timers.tick(10_000);
+  t.mock.timers.reset();
+  await until('the connection has ended', () => lines[0].openConnections.length === 0);
+  assert.equal(await cache.get('k'), 1);
 });
 
 test('a Sentinel client of node-redis 5 is refused with the version to install', () => {

@@ -113,17 +113,24 @@ test('reads go on while all masters pause writes', async (t) => {
 });
 
 test('the keys of a slot that is moving are read, loaded and cleared', async (t) => {
-  t.after(await beginMove(TAGS[0], masters[0], masters[1]));
+  const callOff = await beginMove(TAGS[0], masters[0], masters[1]);
+  t.after(callOff);
   await each(async (cache, name) => {
     assert.equal(await cache.get(TAGS[0]), name);
     if (name !== 'gateway') {
-      await cache.getOrSet(`${TAGS[0]}moving`, () => 'loaded');
-      assert.equal(await cache.get(`${TAGS[0]}moving`), 'loaded');
-      await until('no lease is left', async () => !/lease:/.test(await held(name)));
+      // No single command can check the guard and store, so a delete could come in between.
+      assert.equal(await cache.getOrSet(`${TAGS[0]}moving`, () => 'loaded'), 'loaded');
+      assert.equal(await cache.get(`${TAGS[0]}moving`), undefined);
+      await until('no lease or guard is left', async () => !/lease:|load:/.test(await held(name)));
     }
     await cache.clear();
     assert.deepEqual(await held(name), []);
   });
+  await callOff();
+  for (const library of Object.keys(LIBRARIES)) {
+    await caches[library].getOrSet(`${TAGS[0]}moving`, () => 'loaded');
+    assert.equal(await caches[library].get(`${TAGS[0]}moving`), 'loaded');
+  }
 });
 
 /** Resolves with the master among `some` that has a blocked write. */
