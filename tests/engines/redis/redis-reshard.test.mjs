@@ -22,6 +22,8 @@ const caches = {};
 let cluster;
 /** A plain connection to each server, with its `id`. */
 let masters;
+/** A cache that loads through the gateway, which `caches` reaches with a plain client. */
+let gatewayCache;
 
 function open(name, library, settings) {
   const { client, end } = LIBRARIES[library].cluster(cluster.ports.slice(0, 1), settings);
@@ -48,7 +50,9 @@ before(async () => {
     prefix: 'gateway:',
   });
   const { client, end } = LIBRARIES.ioredis.single(gateway.respPort);
+  gatewayCache = newCache({ engine: redisEngine({ url: gateway.http }) });
   ends.push(() => gateway.end(), end);
+  ends.push(() => gatewayCache.close());
   caches.gateway = {
     set: (key, value) => client.set(key, value),
     get: async (key) => (await client.get(key)) ?? undefined,
@@ -117,19 +121,18 @@ test('the keys of a slot that is moving are read, loaded and cleared', async (t)
   t.after(callOff);
   await each(async (cache, name) => {
     assert.equal(await cache.get(TAGS[0]), name);
-    if (name !== 'gateway') {
-      // No single command can check the guard and store, so a delete could come in between.
-      assert.equal(await cache.getOrSet(`${TAGS[0]}moving`, () => 'loaded'), 'loaded');
-      assert.equal(await cache.get(`${TAGS[0]}moving`), undefined);
-      await until('no lease or guard is left', async () => !/lease:|load:/.test(await held(name)));
-    }
+    const loading = name === 'gateway' ? gatewayCache : cache;
+    // No single command can check the guard and store, so a delete could come in between.
+    assert.equal(await loading.getOrSet(`${TAGS[0]}moving`, () => 'loaded'), 'loaded');
+    assert.equal(await loading.get(`${TAGS[0]}moving`), undefined);
+    await until('no lease or guard is left', async () => !/lease:|load:/.test(await held(name)));
     await cache.clear();
     assert.deepEqual(await held(name), []);
   });
   await callOff();
-  for (const library of Object.keys(LIBRARIES)) {
-    await caches[library].getOrSet(`${TAGS[0]}moving`, () => 'loaded');
-    assert.equal(await caches[library].get(`${TAGS[0]}moving`), 'loaded');
+  for (const cache of [gatewayCache, ...Object.keys(LIBRARIES).map((name) => caches[name])]) {
+    await cache.getOrSet(`${TAGS[0]}moving`, () => 'loaded');
+    assert.equal(await cache.get(`${TAGS[0]}moving`), 'loaded');
   }
 });
 

@@ -109,9 +109,13 @@ impl Redis {
                 let (guard, ttl) = (self.guard_of(key), ttl());
                 let words = [&name, ticket, stored, ttl.as_bytes()];
                 match self.client.run(&FILL, &guard, &words).await {
-                    // A script cannot use both keys while their slot migrates, or across slots.
-                    Err(failure)
-                        if failure.has_code("TRYAGAIN") || failure.has_code("CROSSSLOT") => {}
+                    // The slot is moving, and two commands could miss a delete between them.
+                    Err(failure) if failure.has_code("TRYAGAIN") => {
+                        self.unguard(key, ticket).await?;
+                        return Ok(false);
+                    }
+                    // A script can never use these two keys.
+                    Err(failure) if failure.has_code("CROSSSLOT") => {}
                     answer => return Ok(number(&answer?) == 1),
                 }
                 if !self.unguard(key, ticket).await? {
