@@ -149,6 +149,16 @@ for (const [kind, folder] of Object.entries({ generated, custom })) {
       }
     });
 
+    test('a sign-out also removes what was stored under a token without a user', async (t) => {
+      const { tab, get, offline, setUser } = await visit(t, folder);
+      const init = { headers: { authorization: 'Bearer ada' } };
+      await get('/api/a', init);
+      assert.equal(await offline('/api/a', init), 'Ada');
+      await setUser(null);
+      await until('the bytes are gone', async () => !(await isStored(tab, 'Ada at')));
+      assert.equal(await offline('/file.json'), 'file');
+    });
+
     test("a late response to the last user's request is not stored for the next one", async (t) => {
       const { host, get, offline, setUser } = await visit(t, folder);
       const gate = deferred();

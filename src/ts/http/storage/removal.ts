@@ -18,6 +18,10 @@ export interface Removal extends RemovalFilter {
   readonly at: number;
 }
 
+/** As a filter's `partition`, it matches all that are a hash of credentials. No key can have it. */
+export const OF_CREDENTIALS = '\n';
+const HAS_CREDENTIALS = /^[\w+/]{43}=\n/;
+
 /** Most removals that are remembered. The oldest one then applies to all earlier requests. */
 const REMEMBERED_MAX = 256;
 
@@ -46,6 +50,7 @@ export function matchesRemoval(
     urls?.some((one) => one === url || one === urlOf(key)) === true ||
     (prefix !== undefined && url.startsWith(prefix)) ||
     (tag !== undefined && tags.includes(tag)) ||
+    (partition === OF_CREDENTIALS && HAS_CREDENTIALS.test(key)) ||
     key.slice(0, key.indexOf('\n')) === partition
   );
 }
