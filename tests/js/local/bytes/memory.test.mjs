@@ -114,14 +114,21 @@ test('where memory cannot grow, a set is ERR_CACHE_MEMORY and nothing has change
   compare(full);
 });
 
-for (const [method, ...args] of [['delete', 'early'], ['invalidateTags', 'tag'], ['clear']]) {
+for (const [method, ...args] of [
+  ['delete', 'early'],
+  ['invalidateTags', 'tag'],
+  ['clear'],
+  ['set', 'early', 'worm'],
+  ['expire', 'early'],
+  ['touch', 'early', 1],
+]) {
   test(`a cache of values that has no memory for ${method} no longer serves the entry`, async () => {
     const state = { memory: undefined };
     const restore = watchInstances((memory) => (state.memory = memory));
     const { TTLCache } = await loadFresh();
     const cache = new TTLCache();
     const store = cache.sync;
-    store.set('early', 'bird', { tags: ['tag'] });
+    store.set('early', 'bird', { tags: ['tag'], staleIfError: '1m' });
     restore();
     state.memory.grow(PAGES_MAX - state.memory.buffer.byteLength / 2 ** 16);
     const fillUp = () => {
