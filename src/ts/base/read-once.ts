@@ -5,7 +5,7 @@ import { wrongType } from './errors.js';
 /**
  * Returns a loaded value, unless its first reader would use it up. That also applies to a value
  * that is not stored, because concurrent callers share it.
- * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT` for a generator, an iterator or a stream.
+ * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT` for an iterator, a stream or a `Response`.
  */
 export function reusable<V>(value: V): V {
   const kind = typeof value === 'object' && value !== null ? readOnceKind(value) : undefined;
@@ -18,10 +18,13 @@ export function reusable<V>(value: V): V {
   return value;
 }
 
-/** An ordinary object costs three lookups with `in`, and none of its getters runs. */
+/** An ordinary object costs four lookups with `in`, and none of its getters runs. */
 function readOnceKind(value: object): string | undefined {
   if ('next' in value && isIterator(value)) {
     return 'a generator or an iterator';
+  }
+  if ('bodyUsed' in value && hasUnreadBody(value)) {
+    return 'a Response';
   }
   const isWebStream = 'getReader' in value && hasMethods(value, 'tee', 'getReader');
   return isWebStream || ('pipe' in value && isOnlyReadable(value)) ? 'a stream' : undefined;
@@ -33,6 +36,11 @@ function isIterator(value: object): boolean {
   const tag = Object.prototype.toString.call(value);
   const canEnd = hasMethods(value, 'return', 'next') || hasMethods(value, 'throw', 'next');
   return isIterable && (canEnd || tag.includes('Iterator'));
+}
+
+/** Whether it is a `Response` with a body to read. Some clients return one that they have read. */
+function hasUnreadBody(value: { bodyUsed: unknown; body?: unknown }): boolean {
+  return hasMethods(value, 'clone', 'text') && value.bodyUsed === false && Boolean(value.body);
 }
 
 /** Whether it is a stream of Node that is not writable, as a socket or a logger is. */

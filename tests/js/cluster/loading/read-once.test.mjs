@@ -1,4 +1,4 @@
-/** Generators and streams as the result of a load, in all classes. */
+/** Generators, streams and Responses as the result of a load, in all classes. */
 import assert from 'node:assert/strict';
 import { Socket } from 'node:net';
 import { PassThrough, Readable, Writable } from 'node:stream';
@@ -33,6 +33,7 @@ const READ_ONCE = {
   'the iterator of a Map': () => new Map([[1, 2]]).values(),
   'a ReadableStream': () => new ReadableStream(),
   'the iterator of a ReadableStream': () => new ReadableStream().values(),
+  'a Response': () => new Response('text'),
   'a Readable': () => Readable.from(['text']),
   'a PassThrough that was ended': () => new PassThrough().end('text'),
 };
@@ -94,7 +95,10 @@ for (const [name, open] of Object.entries(CACHES)) {
 test('getOrSet stores sockets, loggers and look-alikes, and runs no getter of data', async () => {
   const closed = new Socket().destroy();
   const page = Object.defineProperty([], 'next', { get: assert.fail });
+  const read = new Response('text');
+  await read.text();
   const values = [
+    ...[read, new Response(null, { status: 204 }), { bodyUsed: false, body: 'text' }],
     ...[new Socket(), closed, new PassThrough(), new Writable(), new WritableStream()],
     ...[null, 'text', [1], new Set(), page, Object.create(null)],
     { next: 1, throw: 2, pipe: 3, read: 4, getReader: 5, tee: 6 },
