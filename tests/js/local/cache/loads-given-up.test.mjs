@@ -112,3 +112,31 @@ test('a load that is slower than the timeout is stored, although a second has be
   const made = [late, late, late, ...Array(10).fill(700)];
   assert.deepEqual(await Promise.all(calls), made);
 });
+
+for (const [when, pauseMs, isJoined, isStored] of [
+  ['after its stale window, as in a frozen process', 3_600_000, false, false],
+  ['within its stale window', 300_000, false, true],
+  ['after its stale window, but a call has waited for it', 3_600_000, true, true],
+]) {
+  test(`a refresh is ${isStored ? 'stored' : 'dropped'} if it ends ${when}`, async () => {
+    let now = 0;
+    const options = { defaultTtl: '1m', staleWhileRevalidate: '10m', staleIfError: '1d' };
+    const cache = new TTLCache({ ...options, clock: { now: () => now } });
+    await cache.set('a', 'first');
+    now += 60_000;
+    const refresh = deferred();
+    const how = { timeout: '2h' };
+    assert.equal(await cache.getOrSet('a', () => refresh.promise, how), 'first');
+    now += pauseMs;
+    if (isJoined) {
+      const caller = new AbortController();
+      const late = cache.getOrSet('a', assert.fail, { signal: caller.signal });
+      await turn();
+      caller.abort();
+      await assert.rejects(late, { name: 'AbortError' });
+    }
+    refresh.resolve('refreshed');
+    await turn();
+    assert.equal(await cache.getOrSet('a', () => 'new'), isStored ? 'refreshed' : 'new');
+  });
+}

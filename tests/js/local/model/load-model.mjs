@@ -213,6 +213,7 @@ export class LoadModel {
         refreshAhead !== undefined && age >= refreshAhead * (found.fresh - found.created);
       if ((!isFresh || isDue) && !(found.until > this.now) && !this.#busy(key, options)) {
         const run = this.#start(key, options, held, true);
+        run.servedUntil = held.fresh + shortened(held.swr, swr);
         run.waiters.push({
           background: true,
           deadline: this.now + keptMs(options),
@@ -242,6 +243,7 @@ export class LoadModel {
       waiter.deadline = this.now + keptMs(options);
     }
     run.waiters.push(waiter);
+    run.hasHadCaller = true;
   }
 
   /** Serves a stale value instead of an error, if `staleIfError` allows it. */
@@ -284,7 +286,7 @@ export class LoadModel {
     const { options, key } = run;
     if (error === undefined) {
       this.#overtake(run);
-      if (this.#isCurrent(run)) this.set(key, value, options);
+      if (this.#isCurrent(run) && !this.#isObsoleteRefresh(run)) this.set(key, value, options);
     } else {
       this.#keepError(run, error);
       this.counts.loadErrors++;
@@ -303,6 +305,11 @@ export class LoadModel {
       }
     }
     run.waiters = [];
+  }
+
+  /** Whether a refresh without any caller has outlasted a minute and the entry's window. */
+  #isObsoleteRefresh({ hasHadCaller, begun, servedUntil }) {
+    return !hasHadCaller && this.now > Math.max(servedUntil, begun + MINUTE);
   }
 
   /** A run that ends before its rival has won, and ends the overdue runs without a signal. */
