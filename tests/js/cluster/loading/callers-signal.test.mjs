@@ -15,11 +15,11 @@ const ERRORS = {
   axios: () => new Error('canceled'),
 };
 
-/** Resolves with `value` after a second, or rejects when `signal` aborts. */
-function request(value, signal, errorOf) {
+/** Resolves with `value` after `ms`, or rejects when `signal` aborts. */
+function request(value, signal, errorOf, ms = 1_000) {
   return new Promise((resolve, reject) => {
     signal.addEventListener('abort', () => reject(errorOf(signal.reason)));
-    elapse(1_000).then(() => resolve(value));
+    elapse(ms).then(() => resolve(value));
   });
 }
 
@@ -72,6 +72,22 @@ for (const [name, open] of Object.entries(CACHES)) {
       }
       assert.equal(await last, 2);
       assert.deepEqual(await Promise.all(aborted), Array(3).fill('AbortError'));
+    });
+
+    test(`${method} recovers while steady callers each time out: ${name}`, async (all) => {
+      const cache = open(all);
+      const answers = [];
+      for (let at = 0; at < 40; at++) {
+        const caller = new AbortController();
+        elapse(1_150).then(() => caller.abort());
+        // The first request hangs. A caller that has waited for it has no time for its own.
+        const loader = () => request(at, caller.signal, ERRORS.fetch, at === 0 ? 2_000 : 1_000);
+        answers.push(call(cache, loader, { signal: caller.signal }).catch(({ name }) => name));
+        await elapse(100);
+      }
+      const late = (await Promise.all(answers)).slice(20);
+      assert.equal(typeof late[0], 'number');
+      assert.deepEqual(late, Array(20).fill(late[0]));
     });
 
     for (const [client, errorOf] of Object.entries(ERRORS)) {
