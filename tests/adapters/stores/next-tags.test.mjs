@@ -203,6 +203,20 @@ for (const [name, open] of Object.entries(HANDLERS)) {
   });
 }
 
+test('a revalidation during a render counts, although all its records are lost', async () => {
+  const cache = new TTLCache({ maxSize: 100 });
+  const handler = new (today.nextCacheHandler(cache))();
+  const render = async (meanwhile) => {
+    await step(handler.get('a'));
+    await step(meanwhile?.());
+    await step(handler.set('a', { kind: 'FETCH' }, { tags: ['t'] }));
+    return handler.get('a');
+  };
+  assert.equal(await render(() => handler.revalidateTag('t').then(() => cache.clear())), null);
+  await step(handler.set('a', undefined));
+  assert.equal((await render()).value.kind, 'FETCH');
+});
+
 test('notFound replaces a page, also for the previous release', async () => {
   const cache = new TTLCache({ maxSize: 100 });
   const [handler, old] = [today, previous].map((from) => new (from.nextCacheHandler(cache))());
