@@ -10,7 +10,7 @@ import test from 'node:test';
 import { Redis } from '@upstash/redis';
 import { WebSocket } from 'ws';
 
-import { Client, FRAMES_TYPE, PROTOCOL } from '../lib/cluster/node-clients.mjs';
+import { Client, FRAMES_TYPE, PROTOCOL, PROXY_HEADERS } from '../lib/cluster/node-clients.mjs';
 import { untilReadFails } from '../lib/cluster/patient-caches.mjs';
 import { commands, replies } from '../lib/cluster/resp.mjs';
 import { Native, withNative } from '../lib/servers/native.mjs';
@@ -272,6 +272,27 @@ test('without the setting origins, no page may connect or send a preflight', () 
     await assert.rejects(Client.open(native.ws, headers), /status 403/);
     for (const method of ['GET', 'OPTIONS']) {
       assert.equal((await native.fetch('/v1/kv/k', { method, headers })).status, 403, method);
+    }
+  }));
+
+test('a server without tokens refuses requests that a proxy has forwarded', () =>
+  withNative({}, async (native) => {
+    const routes = [
+      'GET /v1/kv/k',
+      'GET /metrics',
+      'POST /',
+      'POST /v1/frames',
+      'POST /v1/tickets',
+    ];
+    for (const header of PROXY_HEADERS) {
+      const headers = { ...header, authorization: 'Bearer any' };
+      await assert.rejects(Client.open(native.ws, { headers }), /status 403/);
+      for (const [method, route] of routes.map((text) => text.split(' '))) {
+        const response = await native.fetch(route, { method, headers });
+        assert.equal(response.status, 403, route);
+        assert.match(await response.text(), /proxy.*TIDECACHE_TOKENS/);
+      }
+      assert.equal((await native.fetch('/healthz', { headers })).status, 200);
     }
   }));
 

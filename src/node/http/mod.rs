@@ -9,8 +9,9 @@
 //! | `POST /v1/frames` | RESP3 frames ([`frames`]); `GET` with an upgrade opens a WebSocket |
 //! | `POST /v1/tickets` | a ticket for one WebSocket within 30 seconds |
 //!
-//! Browsers send the page's origin: unlisted ones get 403. Wrong tokens get 401, and after too many
-//! of them 429. When there are too many sessions, requests get 503.
+//! Browsers send the page's origin: unlisted ones get 403. So do requests through a proxy, if the
+//! server has no tokens. Wrong tokens get 401, and after too many of them 429. When there are too
+//! many sessions, requests get 503.
 
 // An error is the response itself. There is one per request, so boxing it saves nothing.
 #![allow(clippy::result_large_err)]
@@ -105,6 +106,7 @@ impl RequestContext {
         if *method == Method::OPTIONS {
             return Ok(reply::preflight());
         }
+        self.check_proxy()?;
         let Routes { has_frames, has_api } = self.routes;
         let upgrade = self.request.headers().get(UPGRADE);
         let is_socket = upgrade.is_some_and(|it| it.as_bytes().eq_ignore_ascii_case(b"websocket"));

@@ -11,7 +11,7 @@ use hyper::header::{AUTHORIZATION, ORIGIN, SEC_WEBSOCKET_PROTOCOL};
 use hyper::{Request, StatusCode};
 use tokio::time::timeout;
 
-use super::reply::{HttpResponse, error_response, unavailable};
+use super::reply::{HttpResponse, error_response, refusal, unavailable};
 use crate::cluster::engine::{decode_base64, wall_ms};
 use crate::cluster::session::Trust;
 use crate::cluster::wire::Protocol;
@@ -44,6 +44,16 @@ impl RequestContext {
             .headers()
             .get(ORIGIN)
             .is_none_or(|origin| origins.iter().any(|it| it == origin))
+    }
+
+    /// Fails if a proxy has forwarded the request to a server without tokens. Such a server is only
+    /// for this machine, and anybody may reach the proxy.
+    pub(crate) fn check_proxy(&self) -> Result<(), HttpResponse> {
+        let has_header = |name: &&str| self.request.headers().contains_key(*name);
+        if self.worker.config().tokens.is_empty() && PROXY_HEADERS.iter().any(has_header) {
+            return Err(refusal(StatusCode::FORBIDDEN, NEEDS_TOKEN));
+        }
+        Ok(())
     }
 
     /// Returns the rights of the request's token. Fails if it is missing or wrong, or if too many
@@ -141,6 +151,12 @@ async fn read_to_end(
 
 /// The time for a request's body to arrive.
 const BODY_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// The headers that proxies add, as in `src/ts/cluster/node/http.ts`.
+const PROXY_HEADERS: [&str; 5] =
+    ["forwarded", "x-forwarded-for", "x-forwarded-host", "x-forwarded-proto", "x-real-ip"];
+const NEEDS_TOKEN: &str = "a proxy has forwarded this request, so the server needs a token; set \
+    TIDECACHE_TOKENS or tokens_file";
 
 const BEARER: &[u8] = b"Bearer ";
 

@@ -18,16 +18,21 @@ const guide = await readFile(new URL('../../../docs/nodes/production.md', import
 const [, GUIDE] = /```nginx\n([^`]+)```/.exec(guide);
 
 const redis = await RedisServers.start(PROGRAMS.redis, ['user app on >pw ~* &* +@all -@dangerous']);
-const gateway = await startGateway(of('redis', redis.ports));
-const node = await Native.start({ env: PATIENCE });
+const token = 'the-token-behind-nginx';
+const start = {
+  node: (env) => Native.start({ env: { ...PATIENCE, ...env } }),
+  gateway: (env) => startGateway(of('redis', redis.ports), { env }),
+};
+const gateway = await start.gateway({ TIDECACHE_TOKENS: token });
+const node = await start.node({ TIDECACHE_TOKENS: token });
 after(() => Promise.all([gateway.end(), node.end(), redis.stop()]));
 
 /** Returns a cache on the node or a gateway at `url`, which ends with the test. */
 function open(t, kind, url) {
   const cache = newCache(
     kind === 'node'
-      ? { nodes: [{ id: 'a', address: url }], WebSocket }
-      : { engine: redisEngine({ url, WebSocket }) },
+      ? { nodes: [{ id: 'a', address: url }], token, WebSocket }
+      : { engine: redisEngine({ url, token, WebSocket }) },
   );
   t.after(() => cache.close());
   return cache;
@@ -36,8 +41,19 @@ function open(t, kind, url) {
 const LARGEST = new Uint8Array(2 ** 20 - 32).fill(7);
 
 for (const [kind, server] of Object.entries({ node, gateway })) {
-  const behind = async (t, config) =>
-    `127.0.0.1:${await startNginx(t, config.replace('127.0.0.1:7070', server.at['ws+http']))}`;
+  const behind = async (t, config, { at } = server) =>
+    `127.0.0.1:${await startNginx(t, config.replace('127.0.0.1:7070', at['ws+http']))}`;
+
+  test(`the guide's nginx does not expose a ${kind} without tokens`, async (t) => {
+    const tokenless = await start[kind]({});
+    t.after(() => tokenless.end());
+    const host = await behind(t, GUIDE, tokenless);
+    for (const way of ['ws', 'http']) {
+      const cache = open(t, kind, `${way}://${host}/cache/`);
+      await untilReadsFail(cache, 'status 403');
+      await untilReadsFail(cache, 'tokens');
+    }
+  });
 
   test(`the guide's nginx passes the largest value to a ${kind}`, async (t) => {
     const host = await behind(t, GUIDE);

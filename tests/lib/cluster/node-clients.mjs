@@ -8,6 +8,15 @@ export const FRAMES_TYPE = 'application/vnd.tidecache.resp3';
 /** The largest frame that a node accepts. */
 export const FRAME_BYTES_MAX = (1 << 20) + 4096;
 
+/** Each of these shows that a proxy has forwarded a request. */
+export const PROXY_HEADERS = [
+  { Forwarded: 'for=192.0.2.1' },
+  { 'X-Forwarded-For': '192.0.2.1' },
+  { 'X-Forwarded-Host': 'app.test' },
+  { 'X-Forwarded-Proto': 'https' },
+  { 'X-Real-IP': '192.0.2.1' },
+];
+
 /** Returns the WebSocket subprotocol that carries a token. */
 export function bearer(token) {
   return `bearer.${Buffer.from(token).toString('base64url')}`;

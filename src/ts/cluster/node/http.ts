@@ -6,9 +6,10 @@
  * | `POST …/v1/frames` | 200: the replies, in the order of the commands |
  * | `GET …/healthz` | 200: `{"status":"ok"}`, for everybody |
  *
- * 401: no token or a wrong one; 403: a page of an origin that is not allowed; 404, 405: another
- * path or method; 413: longer than a frame; 415: another content type; 426: a GET without an
- * upgrade; 503: too many connections. The dots stand for the path below which the node is mounted.
+ * 401: no token or a wrong one; 403: a page of an origin that is not allowed, or a request through
+ * a proxy to a node without tokens; 404, 405: another path or method; 413: longer than a frame;
+ * 415: another content type; 426: a GET without an upgrade; 503: too many connections. The dots
+ * stand for the path below which the node is mounted.
  */
 
 import { ANONYMOUS, AUTHENTICATED, REJECTED } from '../../wasm/numbers/node.js';
@@ -71,6 +72,9 @@ export async function admit(
   if (!isAllowed(node, header('origin'))) {
     return { refusal: errorResponse(403) };
   }
+  if (isExposedByProxy(node, header)) {
+    return { refusal: needsTokens() };
+  }
   // RFC 6455, 4.4. Requests between edge workers name no version, and `ws` also accepts 8.
   if (!['13', '8'].includes(header('sec-websocket-version') ?? '13')) {
     return { refusal: errorResponse(426, { ...UPGRADE, 'sec-websocket-version': '13' }) };
@@ -92,6 +96,9 @@ export async function admit(
 /** The response where there are too many connections. */
 const tooMany = (): HttpResponse => errorResponse(503, { 'retry-after': '1' });
 
+/** The response to a request through a proxy, where the node has no tokens. */
+const needsTokens = (): HttpResponse => textResponse(403, NEEDS_TOKENS, PLAIN_TEXT);
+
 async function answerFrames(node: NodeHost, request: HttpRequest): Promise<HttpResponse> {
   switch (request.method) {
     case 'POST':
@@ -106,6 +113,9 @@ async function answerFrames(node: NodeHost, request: HttpRequest): Promise<HttpR
 }
 
 async function answerPost(node: NodeHost, request: HttpRequest): Promise<HttpResponse> {
+  if (isExposedByProxy(node, (name) => request.header(name))) {
+    return needsTokens();
+  }
   const core = await node.start();
   const token = bearerOf(request.header('authorization'));
   if (!core.permits(token ?? NOTHING)) {
@@ -134,6 +144,15 @@ function isAllowed(node: NodeHost, origin: string | undefined): boolean {
   return origin === undefined || node.config.origins.has(origin);
 }
 
+/**
+ * Whether a proxy has forwarded a request to a node without tokens. Such a node is only for this
+ * machine, and anybody may reach the proxy.
+ */
+function isExposedByProxy(node: NodeHost, header: HttpRequest['header']): boolean {
+  const isOpen = node.config.settings.tokens.length === 0;
+  return isOpen && PROXY_HEADERS.some((name) => header(name) !== undefined);
+}
+
 function bearerOf(authorization: string | undefined): Uint8Array | undefined {
   const found = /^bearer +([\x21-\x7e]+) *$/i.exec(authorization ?? '');
   return found === null ? undefined : new TextEncoder().encode(found[1]);
@@ -151,6 +170,18 @@ function offeredToken(offered: readonly string[]): Uint8Array | undefined {
     return NOTHING;
   }
 }
+
+/** The headers that proxies add, as in `src/node/http/request.rs`. */
+const PROXY_HEADERS = [
+  'forwarded',
+  'x-forwarded-for',
+  'x-forwarded-host',
+  'x-forwarded-proto',
+  'x-real-ip',
+];
+const NEEDS_TOKENS = 'a proxy has forwarded this request, so the node needs the option tokens\n';
+
+const PLAIN_TEXT = 'text/plain; charset=utf-8';
 
 const UPGRADE = { upgrade: 'websocket', connection: 'upgrade' };
 
@@ -177,7 +208,7 @@ function errorResponse(
   status: number,
   headers: Readonly<Record<string, string>> = {},
 ): HttpResponse {
-  return textResponse(status, `${REASONS[status]!}\n`, 'text/plain; charset=utf-8', headers);
+  return textResponse(status, `${REASONS[status]!}\n`, PLAIN_TEXT, headers);
 }
 
 function textResponse(

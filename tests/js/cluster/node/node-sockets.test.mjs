@@ -10,7 +10,14 @@ import { promisify } from 'node:util';
 
 import { WebSocket, WebSocketServer } from 'ws';
 
-import { bearer, Client, FRAME_BYTES_MAX, PROTOCOL } from '../../../lib/cluster/node-clients.mjs';
+import {
+  bearer,
+  Client,
+  FRAME_BYTES_MAX,
+  FRAMES_TYPE,
+  PROTOCOL,
+  PROXY_HEADERS,
+} from '../../../lib/cluster/node-clients.mjs';
 import { command, commands, Push, Refused, version } from '../../../lib/cluster/resp.mjs';
 import { load, project } from '../../../lib/package.mjs';
 import { amount, forSeeds } from '../../../lib/random.mjs';
@@ -102,6 +109,27 @@ test('an upgrade for another protocol or from a page of another origin is refuse
   }
   const page = await Client.open(url, { origin: 'https://app.test' });
   assert.deepEqual(await page.ask(['PING']), ['PONG']);
+});
+
+test('only a node with tokens serves requests that a proxy has forwarded', async (t) => {
+  const open = await listening(t);
+  const guarded = await listening(t, { tokens: ['secret'] });
+  for (const header of PROXY_HEADERS) {
+    const headers = { ...header, authorization: 'Bearer secret', 'content-type': FRAMES_TYPE };
+    const post = ({ url }) =>
+      fetch(`${url.replace('ws', 'http')}/v1/frames`, {
+        method: 'POST',
+        headers,
+        body: 'PING\r\n',
+      });
+    await assert.rejects(Client.open(open.url, { headers }), { message: 'status 403' });
+    const refused = await post(open);
+    assert.equal(refused.status, 403);
+    assert.match(await refused.text(), /proxy.*option tokens/);
+    const client = await Client.open(guarded.url, { headers });
+    assert.deepEqual(await client.ask(['PING']), ['PONG']);
+    assert.equal(await (await post(guarded)).text(), '+PONG\r\n');
+  }
 });
 
 test('an invalid frame closes its own connection and no other', async (t) => {

@@ -12,6 +12,8 @@ export const HELLO: readonly Argument[] = ['TC.ENGINE', '1'];
 
 const WRONG_TOKEN =
   'the gateway rejects the token; pass another as the option token or by tokenFor';
+const FORBIDDEN =
+  'the gateway refuses the request; check its setting origins, and give it tokens behind a proxy';
 const NOT_ALLOWED = 'the token does not allow this key or command';
 
 /** A gateway, and the URL by which its transport reaches it. */
@@ -78,8 +80,9 @@ export function errorOf({ text }: ErrorReply, key?: string): CacheError {
 export function errorOfStatus(status: number): CacheError {
   switch (status) {
     case 401:
+      return new CacheConnectionError('ERR_CACHE_AUTH', `${WRONG_TOKEN} (status 401)`);
     case 403:
-      return new CacheConnectionError('ERR_CACHE_AUTH', `${WRONG_TOKEN} (status ${status})`);
+      return new CacheConnectionError('ERR_CACHE_AUTH', `${FORBIDDEN} (status 403)`);
     case 429:
       return connectionError(
         'the gateway got too many wrong tokens from this address; wait 10 s (status 429)',
