@@ -12,12 +12,16 @@
 //! So a counter of *steps* orders these events. A result has the last step at which it is known to
 //! have been current, and calls that began later start over. The exception is a value that cannot
 //! be stored, such as one that is too large: a call that began after the `delete` still gets it.
+//!
+//! A loader that has run for [`LOST_AFTER`] may never end, so a new call begins another flight, as
+//! another client would. A lost query cannot be told from one in a long queue, so this is limited.
 
 use core::any::Any;
 use core::future::poll_fn;
 use core::sync::atomic::{AtomicU64, AtomicUsize, Ordering::SeqCst};
 use core::task::Poll;
-use std::sync::{Arc, Mutex};
+use core::time::Duration;
+use std::sync::{Arc, Mutex, OnceLock};
 
 use futures::FutureExt;
 use futures::channel::oneshot;
@@ -29,12 +33,15 @@ use super::backend::{Held, Lease};
 use super::entry::Freshness;
 use super::value::Encoded;
 use super::{ClientError, lock};
+use crate::time::Instant;
 
 /// The flights of a client.
 #[derive(Default)]
 pub(super) struct Flights {
     open: Arc<Mutex<OpenFlights>>,
     step: AtomicU64,
+    /// When a lost load was last repeated.
+    repeated_at: Mutex<Option<Instant>>,
 }
 
 /// The flights that calls may join.
@@ -52,6 +59,8 @@ struct Flight {
     /// Resolves when the first leader has made an offer, or is gone.
     offered: Shared<oneshot::Receiver<()>>,
     end: Shared<oneshot::Receiver<FlightEnd>>,
+    /// When its loader counts as lost; unset until that runs.
+    lost_at: OnceLock<Instant>,
 }
 
 /// The right to end a flight.
@@ -83,10 +92,31 @@ impl Flights {
                 offer: Mutex::new(None),
                 offered: is_offered.shared(),
                 end: has_ended.shared(),
+                lost_at: OnceLock::new(),
             })
         });
         flight.members.fetch_add(1, SeqCst);
         Member { open: Arc::clone(&self.open), flight: Arc::clone(flight), lead: None }
+    }
+
+    /// Like [`Self::join`], but begins a new flight if the loader is lost and may be repeated.
+    pub(super) fn join_unless_lost(&self, key: &str, now: impl FnOnce() -> Instant) -> Member {
+        let member = self.join(key);
+        if member.flight.lost_at.get().is_some_and(|&lost_at| self.take_repeat(lost_at, now())) {
+            member.detach();
+            return self.join(key);
+        }
+        member
+    }
+
+    /// If a load is lost by `now`, takes the right to repeat it, unless the last repeat is recent.
+    fn take_repeat(&self, lost_at: Instant, now: Instant) -> bool {
+        let mut repeated_at = lock(&self.repeated_at);
+        let may_repeat = lost_at <= now && repeated_at.is_none_or(|at| at + REPEAT_PAUSE <= now);
+        if may_repeat {
+            *repeated_at = Some(now);
+        }
+        may_repeat
     }
 
     /// Returns the step of a call that begins now.
@@ -124,6 +154,11 @@ impl Member {
     pub(super) fn lead(&mut self) -> bool {
         self.lead = self.lead.take().or_else(|| lock(&self.flight.lead).take());
         self.lead.is_some()
+    }
+
+    /// Notes that the loader of this flight begins `now`.
+    pub(super) fn note_load(&self, now: Instant) {
+        self.flight.lost_at.get_or_init(|| now + LOST_AFTER);
     }
 
     /// Returns a new member that leads in place of this one.
@@ -260,3 +295,31 @@ impl Served {
 
 /// The step of a value that is only for the call that has read it.
 pub(super) const UNSHARED: u64 = 0;
+
+/// After this time a load counts as lost, as in the in-memory caches.
+const LOST_AFTER: Duration = Duration::from_secs(300);
+/// The time between two repeats in one client.
+const REPEAT_PAUSE: Duration = Duration::from_secs(60);
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_load_that_has_run_for_five_minutes_is_repeated_at_most_once_a_minute() {
+        let flights = Flights::default();
+        let at = |seconds| Instant::from_nanos(0) + Duration::from_secs(seconds);
+        let load = |key, seconds| {
+            let mut member = flights.join_unless_lost(key, || at(seconds));
+            member.lead().then_some(member).inspect(|leader| leader.note_load(at(seconds)))
+        };
+        let lost = [load("a", 0), load("b", 0)];
+        assert!(load("a", 299).is_none());
+        let repeat = load("a", 300);
+        assert!(repeat.is_some());
+        assert!(load("b", 359).is_none());
+        assert!(load("b", 360).is_some());
+        drop(lost);
+        assert!(load("a", 599).is_none(), "later calls wait for the repeat");
+    }
+}

@@ -50,6 +50,9 @@ impl Client {
     /// written or deleted during the load, or if the cache rejects it, which logs a warning. `load`
     /// must not wait for its own key, and runs only while this future is polled.
     ///
+    /// A call that finds a load older than five minutes runs its own, since that load may be lost.
+    /// A client allows one such call a minute, and the others wait.
+    ///
     /// Within [`stale_while_revalidate`](super::ClientBuilder::stale_while_revalidate), the call
     /// that refreshes an entry waits for its `load`, and all others get the stale value
     /// immediately. With [`get_or_load`](Self::get_or_load) no call waits.
@@ -285,7 +288,8 @@ impl Client {
         }
         let mut consistency = self.consistency;
         loop {
-            let (mut member, mut has_led) = (self.inner.flights.join(key), false);
+            let mut member = self.inner.flights.join_unless_lost(key, || platform::now().instant);
+            let mut has_led = false;
             // A call starts over after a change, which a single replica may have missed.
             let consistency = mem::replace(&mut consistency, Consistency::Quorum);
             let lookup = pin!(self.look_up(key, consistency, member.is_led(), call.needs_master));
@@ -432,6 +436,7 @@ impl Client {
         let (key, step) = (leader.key(), self.inner.flights.next_step());
         let ending = self.ending(key, target.has_lease());
         count(&self.inner.counts.loads);
+        leader.note_load(platform::now().instant);
         let loaded = match select(pin!(load), self.inner.closed.clone()).await {
             Either::Left((loaded, _)) => loaded,
             Either::Right(_) => return Err(ClientError::Closed.into()),
