@@ -142,12 +142,13 @@ impl ClientError {
 }
 
 /// What the errors of Redis and NATS say about a login or a command that they refuse.
-const REFUSALS: [&str; 10] = [
+const REFUSALS: [&str; 11] = [
     "noauth",
     "wrongpass",
     "authentication",
     "authorization",
     "noperm",
+    "permissions violation",
     "acl failure",
     "user executing the script",
     "unknown command",

@@ -126,6 +126,24 @@ async fn a_clear_that_the_server_refuses_is_an_error_and_blocks_no_later_call() 
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_clear_or_write_that_nats_denies_is_an_error_and_blocks_no_later_call() {
+    // The second subject is that of the key `secret`.
+    let user = r#"no_auth_user: a
+        authorization { users: [{ user: a, password: b, permissions: { publish: {
+            deny: ["$JS.API.STREAM.PURGE.>", "$KV.tidecache.c2VjcmV0"]
+        } } }] }"#;
+    let peer = Peer::start("nats", &[user]);
+    let cache = peer.client();
+    cache.set("k", "old").await.unwrap();
+    for error in [cache.clear().await.unwrap_err(), cache.set("secret", "").await.unwrap_err()] {
+        let text = error.to_string();
+        assert!(text.contains("permissions violation") && !text.contains("c2VjcmV0"), "{text}");
+    }
+    assert_eq!(text(&cache, "k").await.as_deref(), Some("old"));
+    assert_eq!(cache.set("k", "new").await, Ok(()));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn clear_leaves_the_entries_of_a_cache_with_a_longer_prefix() {
     for kind in ["redis", "cluster", "nats"] {
         let peer = Peer::start(kind, &[]);

@@ -85,6 +85,22 @@ for (const [kind, engineOf] of Object.entries(ENGINES)) {
   });
 }
 
+test('a clear() that NATS denies is an error, and blocks no later call', async (t) => {
+  const more = `no_auth_user: a
+    authorization { users: [
+      { user: a, password: b, permissions: { publish: { deny: "$JS.API.STREAM.PURGE.>" } } }
+    ] }`;
+  const strict = await NatsServers.start({ more });
+  t.after(() => strict.stop());
+  const native = await gateway(t, `nats://127.0.0.1:${strict.servers[0].port}`);
+  await reached(native);
+  const cache = cacheOf(t, { url: native.ws });
+  await cache.set('k', 'old');
+  await assert.rejects(cache.clear(), { code: 'ERR_CACHE_UNSUPPORTED', message: /STREAM\.PURGE/ });
+  assert.equal(await cache.get('k'), 'old');
+  assert.equal(await cache.set('k', 'new'), true);
+});
+
 test('a server and a client of a gateway with the same whole prefix clear each other', async (t) => {
   const native = await start(t, 'whole:');
   const client = new Redis(redis.port);

@@ -18,7 +18,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use async_nats::connection::State;
-use async_nats::{Client, ConnectOptions, Event, HeaderMap, Message, StatusCode, Subscriber};
+use async_nats::{
+    Client, ConnectOptions, Event, HeaderMap, Message, StatusCode, Subject, Subscriber,
+};
 use bytes::Bytes;
 use futures::StreamExt;
 use futures::future::{Either, select};
@@ -59,9 +61,10 @@ type PendingReplies = Arc<Shared<HashMap<u64, Pending>>>;
 
 /// A request that waits for replies.
 struct Pending {
+    subject: Subject,
     is_batch: bool,
     replies: Vec<Message>,
-    sender: oneshot::Sender<Vec<Message>>,
+    sender: oneshot::Sender<Result<Vec<Message>, NoReply>>,
 }
 
 /// A request.
@@ -92,20 +95,23 @@ enum NoReply {
     NoResponders,
     /// A server may have executed the request.
     Unknown(&'static str),
-    /// The request could not be sent.
+    /// The request could not be sent, or the user may not send it.
     NotSent(String),
 }
 
-/// Parts of the subjects of requests that a user may lack the permission for.
+/// Parts of the subjects of requests that the cache can do without, if the user may not send them.
 pub(crate) const UPDATE: &str = ".STREAM.UPDATE.";
 pub(crate) const DIRECT_GET: &str = ".DIRECT.GET.";
 pub(crate) const CONSUME: &str = ".CONSUMER.CREATE.";
+const OPTIONAL: [&str; 3] = [UPDATE, DIRECT_GET, CONSUME];
 
 impl JetStream {
     /// Connects to any of the servers. `probe` is a request with a short reply.
     pub(crate) async fn open(address: &Address, probe: JetStreamRequest) -> EngineResult<Self> {
         let (lost, losses) = watch::channel(0);
         let (denied, denials) = watch::channel(Vec::new());
+        let waiting = PendingReplies::default();
+        let deniable = Arc::clone(&waiting);
         let mut options = ConnectOptions::new()
             .name(if address.is_of_gateway { "tidecache-node" } else { "tidecache" })
             .require_tls(address.is_tls)
@@ -116,11 +122,11 @@ impl JetStream {
                 if event == Event::Disconnected {
                     lost.send_modify(|count| *count += 1);
                 } else if let Event::ServerError(error) = event {
+                    fail_denied(&deniable, &error.to_string());
                     let text = error.to_string().to_uppercase();
                     denied.send_modify(|all| {
                         let is_denied = |name: &&str| all.contains(name) || text.contains(name);
-                        *all =
-                            [UPDATE, DIRECT_GET, CONSUME].into_iter().filter(is_denied).collect();
+                        *all = OPTIONAL.into_iter().filter(is_denied).collect();
                     });
                 }
                 ready(())
@@ -144,7 +150,6 @@ impl JetStream {
         })?;
         let inbox = client.new_inbox();
         let answers = client.subscribe(format!("{inbox}.*")).await.map_err(|it| failed(&it))?;
-        let waiting = PendingReplies::default();
         let (probed, answered_probe) = watch::channel(0);
         let listening = spawn(deliver(answers, Arc::clone(&waiting), probed));
         Ok(Self {
@@ -242,7 +247,9 @@ impl JetStream {
         let JetStreamRequest { subject, headers, payload, may_repeat, is_slow, is_batch } = request;
         let number = self.next_number();
         let (sender, answer) = oneshot::channel();
-        let pending = Pending { is_batch: *is_batch, replies: Vec::new(), sender };
+        let subject = Subject::from(subject.as_str());
+        let pending =
+            Pending { subject: subject.clone(), is_batch: *is_batch, replies: Vec::new(), sender };
         self.waiting.lock().insert(number, pending);
         let _place = PendingGuard { waiting: &self.waiting, number };
         let mut losses = self.losses();
@@ -251,11 +258,11 @@ impl JetStream {
             return Err(NoReply::NoResponders);
         }
         let answer = pin!(async {
-            let (subject, reply) = (subject.clone(), format!("{}.{number}", self.inbox));
+            let reply = format!("{}.{number}", self.inbox);
             let (client, headers, payload) = (&self.client, headers.clone(), payload.clone());
             let sent = client.publish_with_reply_and_headers(subject, reply, headers, payload);
             sent.await.map_err(|error| NoReply::NotSent(error.to_string()))?;
-            answer.await.map_err(|_| NoReply::Unknown(LOST))
+            answer.await.unwrap_or(Err(NoReply::Unknown(LOST)))
         });
         let delay = if *may_repeat && !is_slow { PROBE_INTERVAL } else { LATE_PROBE_DELAY };
         let (lost, overtaken) = (pin!(losses.changed()), pin!(self.overtaken(delay)));
@@ -350,10 +357,26 @@ async fn deliver(mut answers: Subscriber, waiting: PendingReplies, probed: watch
         pending.replies.push(message);
         if is_last {
             // The caller may have given up.
-            let _ = pending.sender.send(pending.replies);
+            let _ = pending.sender.send(Ok(pending.replies));
         } else {
             waiting.insert(number, pending);
         }
+    }
+}
+
+/// Fails the requests whose subject an `error` of the server denies. They get no reply, which would
+/// look like an outage, so that a `clear` would be retried forever and block every write.
+fn fail_denied(waiting: &PendingReplies, error: &str) {
+    let Some((_, rest)) = error.split_once("Permissions Violation for Publish to \"") else {
+        return;
+    };
+    let subject = rest.split('"').next().unwrap_or_default();
+    if OPTIONAL.iter().any(|part| subject.contains(part)) {
+        return;
+    }
+    for (_, pending) in waiting.lock().extract_if(|_, it| it.subject.as_str() == subject) {
+        // The caller may have given up.
+        let _ = pending.sender.send(Err(NoReply::NotSent(DENIED.into())));
     }
 }
 
@@ -383,5 +406,8 @@ const NO_LEADER: u64 = 503;
 const NOT_ENABLED: [u64; 2] = [10039, 10076];
 
 const LOST: &str = "the connection to NATS was lost";
+/// It leaves out the subject, which may have a key.
+const DENIED: &str = "NATS reports a permissions violation; allow the user to publish to the \
+    bucket's subjects and to its JetStream API, including STREAM.PURGE";
 const NO_JETSTREAM: &str = "UNSUPPORTED the NATS server has no JetStream and reaches none; add \
     jetstream {} to its configuration, or default_js_domain to that of a leaf node";

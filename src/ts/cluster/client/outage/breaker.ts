@@ -108,16 +108,21 @@ export function refusalOf(error: CacheConnectionError): 'client' | 'key' | undef
 const COMMAND_REFUSED =
   /\bnoperm\b|acl failure|user executing the script|(?:unknown|unsupported) (?:redis )?command/i;
 
+/** What a gateway says about a request that NATS forbids. */
+const REQUEST_REFUSED = /NATS reports a permissions violation/;
+
 /**
  * Throws the error of a `clear`. If the backend refuses one of its commands, the error is not one
  * of an outage: the `clear` would stay pending forever, and block every read and write.
  */
 export function throwFromClear(error: unknown): never {
-  if (isTemporary(error) && COMMAND_REFUSED.test((error as Error).message)) {
-    const message =
-      `${(error as Error).message}; on Redis, clear needs the commands SCAN, EVAL, EVALSHA, ` +
-      'GETRANGE and UNLINK';
-    throw new CacheError('ERR_CACHE_UNSUPPORTED', message, { cause: error });
+  const text = isTemporary(error) ? (error as Error).message : '';
+  if (COMMAND_REFUSED.test(text)) {
+    const remedy = 'on Redis, clear needs the commands SCAN, EVAL, EVALSHA, GETRANGE and UNLINK';
+    throw new CacheError('ERR_CACHE_UNSUPPORTED', `${text}; ${remedy}`, { cause: error });
+  }
+  if (REQUEST_REFUSED.test(text)) {
+    throw new CacheError('ERR_CACHE_UNSUPPORTED', text, { cause: error });
   }
   throw error;
 }
