@@ -114,11 +114,11 @@ test('a load that is slower than the timeout is stored, although a second has be
 });
 
 for (const [when, pauseMs, isJoined, isStored] of [
-  ['after its stale window, as in a frozen process', 3_600_000, false, false],
-  ['within its stale window', 300_000, false, true],
-  ['after its stale window, but a call has waited for it', 3_600_000, true, true],
+  ['outlasts its TTL and stale window, as in a frozen process', 660_001, false, false],
+  ['only outlasts the stale window of the old value', 660_000, false, true],
+  ['takes an hour, but a call has waited for it', 3_600_000, true, true],
 ]) {
-  test(`a refresh is ${isStored ? 'stored' : 'dropped'} if it ends ${when}`, async () => {
+  test(`a refresh is ${isStored ? 'stored' : 'dropped'} if it ${when}`, async () => {
     let now = 0;
     const options = { defaultTtl: '1m', staleWhileRevalidate: '10m', staleIfError: '1d' };
     const cache = new TTLCache({ ...options, clock: { now: () => now } });

@@ -213,7 +213,7 @@ export class LoadModel {
         refreshAhead !== undefined && age >= refreshAhead * (found.fresh - found.created);
       if ((!isFresh || isDue) && !(found.until > this.now) && !this.#busy(key, options)) {
         const run = this.#start(key, options, held, true);
-        run.servedUntil = held.fresh + shortened(held.swr, swr);
+        run.isBackground = true;
         run.waiters.push({
           background: true,
           deadline: this.now + keptMs(options),
@@ -307,9 +307,10 @@ export class LoadModel {
     run.waiters = [];
   }
 
-  /** Whether a refresh without any caller has outlasted a minute and the entry's window. */
-  #isObsoleteRefresh({ hasHadCaller, begun, servedUntil }) {
-    return !hasHadCaller && this.now > Math.max(servedUntil, begun + MINUTE);
+  /** Whether a refresh without any caller has outlasted a minute and the life of its value. */
+  #isObsoleteRefresh({ isBackground, hasHadCaller, begun, options }) {
+    const { ttl = this.#ttl, swr = 0 } = options;
+    return isBackground && !hasHadCaller && this.now - begun > Math.max(MINUTE, ttl + swr);
   }
 
   /** A run that ends before its rival has won, and ends the overdue runs without a signal. */
