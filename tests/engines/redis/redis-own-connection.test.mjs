@@ -141,15 +141,16 @@ for (const library of ['node-redis', 'ioredis']) {
   });
 }
 
-test('node-redis: an idle copy of a Sentinel client that is not open ends', async (t) => {
+test('node-redis: an idle copy of a Sentinel client stays connected', async (t) => {
   const { cache, lines } = await setups.open(t, 'node-redis', 'sentinel');
   await cache.set('k', 1);
   t.mock.timers.enable({ apis: ['setTimeout'] });
   await cache.get('k');
-  t.mock.timers.tick(10_000);
+  t.mock.timers.tick(60_000);
   t.mock.timers.reset();
-  await until('the connection has ended', () => lines[0].openConnections.length === 0);
+  // Connecting again would fail or be slow whenever a sentinel is down.
   assert.equal(await cache.get('k'), 1);
+  assert.equal(lines[0].connections.length, 1);
 });
 
 test('a Sentinel client of node-redis 5 is refused with the version to install', () => {
