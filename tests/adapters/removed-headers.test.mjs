@@ -124,6 +124,16 @@ for (const [name, start] of Object.entries(APPS)) {
     }
   });
 
+  test(`${name}: a client cannot store its page as that of an overwritten Host`, async (t) => {
+    const hide = (headers) => {
+      const received = headers.get('host');
+      headers.set('host', 'same');
+      return received;
+    };
+    const requests = [{ host: 'same', 'tidecache-received-host': ',;,ada' }, { host: 'ada' }];
+    assert.deepEqual(await pagesOf(t, start, hide, requests), ['same 1', 'ada 2']);
+  });
+
   test(`${name}: a normalized language or a new request id costs no hits`, async (t) => {
     const normalize = (headers) => {
       headers.set('accept-language', 'en');

@@ -41,7 +41,8 @@ function removedFields(
     }
     const received = raw[at + 1]!;
     const current = valueOf(name) ?? undefined;
-    if (current === received) {
+    // A client that sends this field itself must not pass for another host.
+    if (current === received && name !== RECEIVED_HOST) {
       continue;
     }
     const field = name === 'host' && current !== undefined ? RECEIVED_HOST : name;
