@@ -28,10 +28,10 @@ after(async () => {
 });
 
 /**
- * Opens the page and runs `work`. Fails on any console message or request to another origin.
- * `scripts` replaces scripts by their URLs.
+ * Opens the page and runs `work`. Fails on a request to another origin, and unless the console's
+ * messages match the patterns in `logs`. `scripts` replaces scripts by their URLs.
  */
-async function visit(url, work, { scripts = {}, ...options } = {}) {
+async function visit(url, work, { scripts = {}, logs = [], ...options } = {}) {
   const page = await browser.newPage(options);
   const said = [];
   page.on('console', (message) => said.push(message.text()));
@@ -45,10 +45,9 @@ async function visit(url, work, { scripts = {}, ...options } = {}) {
     }
     await page.goto(url);
     await work(page);
-    assert.deepEqual(
-      said.filter((one) => !one.startsWith('data:')),
-      [],
-    );
+    const messages = said.filter((one) => !one.startsWith('data:'));
+    assert.equal(messages.length, logs.length, messages.join('\n'));
+    for (const [at, pattern] of logs.entries()) assert.match(messages[at], pattern);
   } finally {
     await page.close();
   }
@@ -115,6 +114,9 @@ async function loseOneNode(page) {
   assert.deepEqual([await number(page, 'failed'), await number(page, 'wrong')], [0, 0]);
 }
 
+/** The cache logs the start of an outage. */
+const OUTAGE = { logs: [/a call has failed: CacheQuorumError/] };
+
 /** Ends two nodes, so that a read fails at its timeout. */
 async function loseTwoNodes(page) {
   await logged(page, /two of three can be reached/);
@@ -139,7 +141,7 @@ function withLongTimeout(name, source) {
 }
 
 test('the example with three workers runs without a bundler', async () => {
-  await visit(served, loseTwoNodes);
+  await visit(served, loseTwoNodes, OUTAGE);
   const scripts = {};
   for (const name of SCRIPTS) {
     scripts[served + name] = withLongTimeout(name, await (await fetch(served + name)).text());
@@ -163,7 +165,7 @@ test('the example with three workers also runs after a Vite build', async () => 
   });
   const server = await serve(`${project}/dist`);
   try {
-    await visit(`${server.url}/index.html`, loseTwoNodes);
+    await visit(`${server.url}/index.html`, loseTwoNodes, OUTAGE);
     await visit(`${server.url}/index.html?long`, loseOneNode);
   } finally {
     await server.close();
