@@ -37,8 +37,10 @@ async function nodeThatSays(t, answer) {
     node.on('open', () => client.resume());
     client.on('message', (data) => node.send(data)).on('close', () => node.terminate());
     node.on('message', (data) => {
-      const text = data.toString('latin1');
-      client.send(Buffer.from(text.includes('+hello\r\n') ? answer(text) : text, 'latin1'));
+      // A client greets a slow node again, so such a reply can follow other replies.
+      const parts = data.toString('latin1').split(/(?=\*\d+\r\n\+hello\r\n)/);
+      const said = parts.map((text) => (text.includes('+hello\r\n') ? answer(text) : text));
+      client.send(Buffer.from(said.join(''), 'latin1'));
     });
   });
   await once(relay, 'listening');
