@@ -101,9 +101,11 @@ for (const row of longer(FEW_ROWS, ALL_ROWS)) {
       assert.ok(judged > 100, 'there was too little traffic');
       assert.deepEqual({ down, outdated }, { down: 0, outdated: 0 });
       if (row.way in HTTP_WAYS) return;
-      const ratio = calls / (await run({ ...yardstickOf(row), seed })).calls;
-      t.diagnostic(`${ratio.toFixed(2)} times the fewest queries`);
-      assert.ok(ratio <= 1.3, `${ratio} times the fewest queries`);
+      const fewest = (await run({ ...yardstickOf(row), seed })).calls;
+      t.diagnostic(`${(calls / fewest).toFixed(2)} times the fewest queries`);
+      // Each of four clients may repeat one load in a stall, which counts if there are few queries.
+      const most = Math.max(1.3 * fewest, fewest + 4);
+      assert.ok(calls <= most, `${calls} queries instead of ${fewest}`);
     }));
 }
 
