@@ -33,6 +33,8 @@ self.setTimeout = (work, ms) => {
 self.clearTimeout = (timer) => timers.delete(timer) || clearReal(timer);
 const cache = createCache({
   clock: { now: () => now },
+  // Without a user, a worker stores only what a CDN would.
+  partition: () => 'me',
   fetch: (request) => {
     const cache = request.cache === 'default' ? 'no-store' : request.cache;
     return fetch(request, { cache });
