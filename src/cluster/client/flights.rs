@@ -14,13 +14,12 @@
 //! be stored, such as one that is too large: a call that began after the `delete` still gets it.
 //!
 //! A loader that has run for [`LOST_AFTER`] may never end, so a new call begins another flight, as
-//! another client would. A lost query cannot be told from one in a long queue, so this is limited.
+//! another client would. [`Repeats`] limits this.
 
 use core::any::Any;
 use core::future::poll_fn;
 use core::sync::atomic::{AtomicU64, AtomicUsize, Ordering::SeqCst};
 use core::task::Poll;
-use core::time::Duration;
 use std::sync::{Arc, Mutex, OnceLock};
 
 use futures::FutureExt;
@@ -33,6 +32,7 @@ use super::backend::{Held, Lease};
 use super::entry::Freshness;
 use super::value::Encoded;
 use super::{ClientError, lock};
+use crate::local::lost_loads::{LOST_AFTER, Repeats};
 use crate::time::Instant;
 
 /// The flights of a client.
@@ -40,8 +40,7 @@ use crate::time::Instant;
 pub(super) struct Flights {
     open: Arc<Mutex<OpenFlights>>,
     step: AtomicU64,
-    /// When a lost load was last repeated.
-    repeated_at: Mutex<Option<Instant>>,
+    repeats: Repeats,
 }
 
 /// The flights that calls may join.
@@ -102,21 +101,15 @@ impl Flights {
     /// Like [`Self::join`], but begins a new flight if the loader is lost and may be repeated.
     pub(super) fn join_unless_lost(&self, key: &str, now: impl FnOnce() -> Instant) -> Member {
         let member = self.join(key);
-        if member.flight.lost_at.get().is_some_and(|&lost_at| self.take_repeat(lost_at, now())) {
+        let is_repeated = member.flight.lost_at.get().is_some_and(|&lost_at| {
+            let now = now();
+            lost_at <= now && self.repeats.take(now)
+        });
+        if is_repeated {
             member.detach();
             return self.join(key);
         }
         member
-    }
-
-    /// If a load is lost by `now`, takes the right to repeat it, unless the last repeat is recent.
-    fn take_repeat(&self, lost_at: Instant, now: Instant) -> bool {
-        let mut repeated_at = lock(&self.repeated_at);
-        let may_repeat = lost_at <= now && repeated_at.is_none_or(|at| at + REPEAT_PAUSE <= now);
-        if may_repeat {
-            *repeated_at = Some(now);
-        }
-        may_repeat
     }
 
     /// Returns the step of a call that begins now.
@@ -296,13 +289,10 @@ impl Served {
 /// The step of a value that is only for the call that has read it.
 pub(super) const UNSHARED: u64 = 0;
 
-/// After this time a load counts as lost, as in the in-memory caches.
-const LOST_AFTER: Duration = Duration::from_secs(300);
-/// The time between two repeats in one client.
-const REPEAT_PAUSE: Duration = Duration::from_secs(60);
-
 #[cfg(test)]
 mod tests {
+    use core::time::Duration;
+
     use super::*;
 
     #[test]
