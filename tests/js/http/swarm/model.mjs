@@ -187,7 +187,9 @@ export class Model {
   #checkAge({ visit: { call, strategy, mayFail }, headers, head, body }, expect) {
     const { kind, maxAgeSeconds = Infinity } = strategy;
     const age = (this.#clock.now() - Date.parse(headers.get('date'))) / 1000;
-    const lifetime = secondsOf('max-age', head.control) + secondsOf('revalidate', head.control);
+    const windows = mayFail ? ['revalidate', 'if-error'] : ['revalidate'];
+    const staleSeconds = Math.max(...windows.map((name) => secondsOf(name, head.control)));
+    const lifetime = secondsOf('max-age', head.control) + staleSeconds;
     expect(body.control !== 'no-store', 'no-store is obeyed');
     // `maxAgeSeconds`: with `HttpSemantics`, `force-cache` "still gets a response of any age".
     if (kind !== 'HttpSemantics' || call.mode !== 'force-cache') {
