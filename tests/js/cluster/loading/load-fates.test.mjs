@@ -103,7 +103,9 @@ class World {
 
   async load(client, keys, { ms, fails, how }, signal) {
     const [number, began] = [++this.sequence, performance.now()];
-    const loads = keys.map((key) => ({ key, client, number, began, how, signal }));
+    // A batch's signal does not show that one of its keys was cancelled.
+    const mayBeCancelled = signal !== undefined && keys.length > 1;
+    const loads = keys.map((key) => ({ key, client, number, began, how, signal, mayBeCancelled }));
     for (const load of loads) {
       this.checkRepeat(load);
       this.loads.push(load);
@@ -132,7 +134,7 @@ class World {
     const { key, client, began } = load;
     const last = this.loads.findLast((it) => it.key === key);
     load.follows = this.loads.some((it) => it.key === key && it.ended === undefined);
-    const isRunning = last?.client === client && last.ended === undefined;
+    const isRunning = last?.client === client && last.ended === undefined && !last.mayBeCancelled;
     if (isRunning && began - last.began < LEASED_MS && this.isUndisturbed(last)) {
       const { timeout = Infinity } = last.how;
       this.check(began - last.began >= timeout, 'a load is repeated too soon', { key });
@@ -145,9 +147,8 @@ class World {
     const { key, number, client } = load;
     await elapse(1);
     const value = await client.part.get(key);
-    // A batch's signal does not show that one of its keys was cancelled.
     const isAlone =
-      !load.signal && !load.follows && this.loads.findLast((it) => it.key === key) === load;
+      !load.mayBeCancelled && !load.follows && this.loads.findLast((it) => it.key === key) === load;
     if (isAlone && this.isUndisturbed(load)) {
       this.check(value === number, 'a value is not stored', { key, number, value });
     }
