@@ -138,7 +138,8 @@ class Run {
       if (this.#model.get(one) !== value) this.#outdated.add(value);
     }
     if (isSaved && kind === 'clear') {
-      const hasValues = (name) => readFileSync(name).includes('<k');
+      // A shorter text would also turn up in random bytes, such as a checksum.
+      const hasValues = (name) => /<k\d+#\d+>/.test(readFileSync(name, 'latin1'));
       assert.ok(!filesIn(folder).some(hasValues), 'cleared bytes stay');
     }
     if (HAS_MODES) {
