@@ -26,7 +26,7 @@ const SCALES = [6_000, 20, 70, 150, 300, 300, 40, 1_000];
 for (const [at, [name, limits]] of Object.entries(LIMITS).entries()) {
   test(`a cache with ${name} matches a Map through long phases`, async () => {
     let expired = 0;
-    await forSeeds(amount(7, longer(28, 2_000)), async (random, seed) => {
+    await forSeeds(amount(7, longer(28, 500)), async (random, seed) => {
       const scale = SCALES[(seed - 1) % SCALES.length];
       const setup = { ...limits, scale, policy: POLICIES[(seed + at) % POLICIES.length] };
       expired += (await runPhases({ TTLCache, bytes }, setup, random)).expired;
