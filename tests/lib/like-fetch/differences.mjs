@@ -57,7 +57,9 @@ export function differences(plan, theirs, ours) {
   });
   // Also check `Cache-Status`, because a cache that stores nothing would give equal responses too.
   const status = ours['got cache-status'];
-  const saysFromCache = /;hit|fwd=stale;fwd-status=304/.test(status);
+  // An app revalidates nothing, so its 304 is passed on.
+  const isConfirmed = plan.kind !== 'proxy' && /fwd=stale;fwd-status=304/.test(status);
+  const saysFromCache = isConfirmed || /;hit/.test(status);
   if (ours.status !== undefined && isFromCache(plan) !== saysFromCache) {
     found.push(`Cache-Status is ${status}`);
   }
