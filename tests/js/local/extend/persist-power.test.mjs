@@ -1,6 +1,6 @@
 /** `file` and power losses: it syncs its files and their folder, wherever that is offered. */
 import assert from 'node:assert/strict';
-import { linkSync, promises, rmSync } from 'node:fs';
+import { linkSync, promises, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import test from 'node:test';
 
@@ -127,5 +127,25 @@ for (const [message, code] of [['Method not implemented.'], ['the disk has faile
     // The list of replaced keys is not synced, so a power loss may take it.
     rmSync(listOf(name), { force: true });
     assert.deepEqual([await countIn(name), errors], isStored ? [2, []] : [3, [code]]);
+  });
+}
+
+for (const [call, code] of [
+  ['rm', 'EBUSY'],
+  ['readdir', 'EIO'],
+]) {
+  test(`a clear reports a draft that stays because ${call} fails, and removes it later`, async (t) => {
+    const { name, folder, cache, errors } = await filled(3);
+    writeFileSync(`${name}.abc.draft`, 'left by a killed process');
+    let isBroken = true;
+    const isHit = (one) => one.name === call && (call !== 'rm' || one.file.endsWith('abc.draft'));
+    mount(t, folder, (one) => isBroken && isHit(one) && { code });
+    await cache.clear();
+    assert.deepEqual(errors, [code]);
+    assert.equal(await countIn(name), 0, 'the snapshot is cleared nevertheless');
+    await assert.rejects(cache.flush());
+    isBroken = false;
+    await cache.flush();
+    assert.deepEqual(filesBeside(name), ['cache.bin']);
   });
 }
