@@ -76,8 +76,16 @@ class World {
     if (random.happens(0.15)) how.softTimeout = 20;
     const fate = { ms: random.pick(LOAD_MS), fails: random.happens(0.1), how };
     const takesSignal = random.happens(0.2);
-    const loadAll = (missing, context) =>
-      this.load(client, missing, fate, takesSignal ? context.signal : undefined);
+    const loadAll = (missing, context) => {
+      const signal = takesSignal ? context.signal : undefined;
+      // timeouts.md: each key of a batch is cancelled by itself.
+      return this.load(
+        client,
+        missing,
+        fate,
+        (key) => signal && (context.of?.(key) ?? context).signal,
+      );
+    };
     const loadOne = async (context) => (await loadAll(keys, context))[0][1];
     const calling =
       keys.length === 1
@@ -101,11 +109,9 @@ class World {
     this.check(ms <= timeout + SLACK_MS, 'a call outlasts its timeout', { ms });
   }
 
-  async load(client, keys, { ms, fails, how }, signal) {
+  async load(client, keys, { ms, fails, how }, signalOf) {
     const [number, began] = [++this.sequence, performance.now()];
-    // A batch's signal does not show that one of its keys was cancelled.
-    const mayBeCancelled = signal !== undefined && keys.length > 1;
-    const loads = keys.map((key) => ({ key, client, number, began, how, signal, mayBeCancelled }));
+    const loads = keys.map((key) => ({ key, client, number, began, how, signal: signalOf(key) }));
     for (const load of loads) {
       this.checkRepeat(load);
       this.loads.push(load);
@@ -134,7 +140,7 @@ class World {
     const { key, client, began } = load;
     const last = this.loads.findLast((it) => it.key === key);
     load.follows = this.loads.some((it) => it.key === key && it.ended === undefined);
-    const isRunning = last?.client === client && last.ended === undefined && !last.mayBeCancelled;
+    const isRunning = last?.client === client && last.ended === undefined;
     if (isRunning && began - last.began < LEASED_MS && this.isUndisturbed(last)) {
       const { timeout = Infinity } = last.how;
       this.check(began - last.began >= timeout, 'a load is repeated too soon', { key });
@@ -147,8 +153,7 @@ class World {
     const { key, number, client } = load;
     await elapse(1);
     const value = await client.part.get(key);
-    const isAlone =
-      !load.mayBeCancelled && !load.follows && this.loads.findLast((it) => it.key === key) === load;
+    const isAlone = !load.follows && this.loads.findLast((it) => it.key === key) === load;
     if (isAlone && this.isUndisturbed(load)) {
       this.check(value === number, 'a value is not stored', { key, number, value });
     }

@@ -187,7 +187,7 @@ export class Model {
   #checkAge({ visit: { call, strategy, mayFail }, headers, head, body }, expect) {
     const { kind, maxAgeSeconds = Infinity } = strategy;
     const age = (this.#clock.now() - Date.parse(headers.get('date'))) / 1000;
-    const windows = mayFail ? ['revalidate', 'if-error'] : ['revalidate'];
+    const windows = call.failure ? ['revalidate', 'if-error'] : ['revalidate'];
     const staleSeconds = Math.max(...windows.map((name) => secondsOf(name, head.control)));
     const lifetime = secondsOf('max-age', head.control) + staleSeconds;
     expect(body.control !== 'no-store', 'no-store is obeyed');
