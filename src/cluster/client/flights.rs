@@ -32,7 +32,7 @@ use super::backend::{Held, Lease};
 use super::entry::Freshness;
 use super::value::Encoded;
 use super::{ClientError, lock};
-use crate::local::lost_loads::{LOST_AFTER, Repeats};
+use crate::local::sync::{LOST_AFTER, Repeats};
 use crate::time::Instant;
 
 /// The flights of a client.

@@ -26,6 +26,7 @@ mod inner;
 mod limits;
 mod listener;
 mod loads;
+mod lost_loads;
 pub(crate) mod primitives;
 mod ranks;
 mod set;
@@ -42,4 +43,6 @@ pub use cache::{Cache, Iter};
 pub(crate) use inner::{Inner, Joined};
 pub use loads::Loaded;
 pub(crate) use loads::{LoadKind, TaskWaiters, Ticket};
+#[cfg(feature = "client")]
+pub(crate) use lost_loads::{LOST_AFTER, Repeats};
 pub(crate) use tasks::AgedValue;
