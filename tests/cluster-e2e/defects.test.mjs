@@ -65,6 +65,8 @@ e2e(
       }
     }
     await world.startNode('b');
+    // A write waits for a running retry of the `clear`, which fails if it began before `b` was up.
+    await until('the failed removals are sent', () => cache.getStats().debts === 0);
     assert.equal(await cache.set('k', 3), true);
     assert.equal(await cache.get('k'), 3);
   },
