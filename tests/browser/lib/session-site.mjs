@@ -6,6 +6,7 @@ import path from 'node:path';
 import { build } from 'vite';
 
 import { startFirefox, startFullChromium } from '../../lib/browsers/browsers.mjs';
+import { untilControlled } from '../../lib/browsers/page-waits.mjs';
 import { write } from '../../lib/projects/project.mjs';
 import { startOrigin } from '../../lib/servers/origin.mjs';
 import { until } from '../../lib/wait.mjs';
@@ -112,10 +113,7 @@ export class Tab {
     const profile = await browser.createBrowserContext();
     t.after(() => profile.close());
     const tab = await Tab.#open(profile, host, url);
-    if ('/sw.js' in host.files) {
-      const isActive = () => navigator.serviceWorker.controller?.state === 'activated';
-      await until('the worker controls the tab', () => tab.page.evaluate(isActive));
-    }
+    if ('/sw.js' in host.files) await untilControlled(tab.page);
     return tab;
   }
 

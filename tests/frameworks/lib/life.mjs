@@ -4,7 +4,7 @@
  * the code and the data of that version, `error` if it does not, and `waits` if it needs a silent
  * host.
  */
-import { untilInPage } from '../../lib/browsers/page-waits.mjs';
+import { untilControlled, untilInPage } from '../../lib/browsers/page-waits.mjs';
 import { findUpdate, startStaticHost } from '../../lib/browsers/static-host.mjs';
 import { until } from '../../lib/wait.mjs';
 
@@ -79,7 +79,7 @@ class Visitor {
       this.#hasFailed ||= /hydrat|Cannot read properties/i.test(message.text());
     });
     const opened = await this.#open(entry);
-    await untilInPage(this.#tab, () => navigator.serviceWorker.controller?.state === 'activated');
+    await untilControlled(this.#tab);
     return `${opened} ${await this.#follow(entry)}`;
   }
 
