@@ -262,7 +262,8 @@ function testSweeps(newPlace) {
   test('maxSize holds after a burst, and for caches that each write one row', async (t) => {
     letSweepsFinish(t);
     const place = await newPlace(t);
-    const burst = cacheOn(t, place.engine({ maxSize: 10 }));
+    // Rows that two connections write in the same microsecond are kept or evicted together.
+    const burst = cacheOn(t, place.engine({ maxSize: 10, ...place.inOrder }));
     await burst.setMany(range(150).map((at) => [`k${at}`, at]));
     await burst.close();
     assert.equal(await countRows(place), 10);
