@@ -68,7 +68,7 @@ async function joinLoad(cache) {
 /** Calls without tags or stale windows, each with the number of its commands. */
 const PLAIN = [
   [2, (cache) => cache.set('text', 'ä', '1h')],
-  [6, (cache) => cache.setMany({ map: new Map([[1, 2n]]), bytes: Uint8Array.of(255, 1), x: 0 })],
+  [5, (cache) => cache.setMany({ map: new Map([[1, 2n]]), bytes: Uint8Array.of(255, 1), x: 0 })],
   [2, (cache) => Promise.all([cache.get('text'), cache.get('text'), cache.has('none')])],
   [2, (cache) => cache.getMany(['map', 'none'])],
   [1, (cache) => cache.getOrSet('text', assert.fail)],
