@@ -217,7 +217,9 @@ async function open(browser, app) {
   app.server = await serve(app.outDir, (pathname) => {
     app.reached?.add(pathname);
     const body = /^\/(data|api)\//.test(pathname) ? BODY : undefined;
-    return { body, headers: { 'cache-control': 'no-cache' } };
+    // Without `public`, our routes store a response only after `setUser`.
+    const control = pathname.startsWith('/data/') ? 'public, no-cache' : 'no-cache';
+    return { body, headers: { 'cache-control': control } };
   });
   app.page = await browser.newPage();
   await app.page.goto(`${app.server.url}/index.html`);
