@@ -13,7 +13,7 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 90
     container:
-      image: rust:1.95.0-bookworm
+      image: rust:1.100.1-bookworm
       # `--init` reaps killed servers, which tests wait for. Browsers need the shared memory.
       options: --init --shm-size 2g
     steps:

@@ -8,7 +8,7 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 90
     # Debian 12, so that the server needs no newer glibc than the documented version.
-    container: rust:1.95.0-bookworm
+    container: rust:1.100.1-bookworm
     environment: release
     permissions:
       contents: read
