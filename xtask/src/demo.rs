@@ -6,7 +6,7 @@ use crate::failure::Failure;
 use crate::progress::run_step;
 use crate::project::Project;
 use crate::release;
-use crate::setup::{self, NodeUse, Packages, Prerequisite};
+use crate::setup::{self, Packages, Prerequisite};
 use crate::shell::{Tool, last_lines};
 use crate::stamp::Stamp;
 
@@ -38,9 +38,8 @@ pub(crate) fn run(project: &Project, arguments: &[String]) -> Result<(), Failure
 
 /// Unpacks or builds the package, and builds the playground if the demonstration has one.
 fn prepare(project: &Project, options: &Options<'_>) -> Result<(), Failure> {
+    setup::require_node(project)?;
     let has_playground = !options.board && options.engine.is_none();
-    let node = if has_playground { NodeUse::Playground } else { NodeUse::Package };
-    node.require(project)?;
     // The engine examples need Redis clients.
     let packages = if options.engine.is_some() { Packages::All } else { Packages::Basic };
     if release::unpack_if_current(project)? {

@@ -27,7 +27,7 @@ use std::process::ExitCode;
 use crate::build::Flavour;
 use crate::failure::Failure;
 use crate::project::Project;
-use crate::setup::{NodeUse, Packages, Prerequisite};
+use crate::setup::{Packages, Prerequisite};
 use crate::shell::Tool;
 
 fn main() -> ExitCode {
@@ -52,7 +52,10 @@ fn run(command: &str, arguments: &[String]) -> Result<ExitCode, Failure> {
         "setup" => setup::everything(&project)?,
         "build" => build_release(&project, Packages::Basic)?,
         // For npm's `prepare`, which has installed the packages of the root's manifest.
-        "package" => build::package(&project, Flavour::Release, Packages::Installed)?,
+        "package" => {
+            setup::require_node(&project)?;
+            build::package(&project, Flavour::Release, Packages::Installed)?;
+        }
         "test" => return test::run(&project, arguments),
         "hit-ratio" => return hit_ratio::run(&project, arguments),
         "demo" => demo::run(&project, arguments)?,
@@ -64,6 +67,7 @@ fn run(command: &str, arguments: &[String]) -> Result<ExitCode, Failure> {
         "release" => release::run(&project, arguments)?,
         "node-packages" => {
             shell::require_unix()?;
+            setup::require_node(&project)?;
             let script = Tool::new(&project, "node").arg("xtask/js/node-packages.mjs");
             script.args(arguments).inherited()?;
         }
@@ -82,7 +86,7 @@ fn run(command: &str, arguments: &[String]) -> Result<ExitCode, Failure> {
 
 /// Builds the release and the playground.
 fn build_release(project: &Project, packages: Packages) -> Result<(), Failure> {
-    NodeUse::Playground.require(project)?;
+    setup::require_node(project)?;
     build::with_playground(project, Flavour::Release, packages)
 }
 

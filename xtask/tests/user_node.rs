@@ -18,23 +18,21 @@ fn a_node_beside_the_browser_drivers_does_not_replace_the_users() {
 }
 
 #[test]
-fn node_22_11_is_rejected_before_any_work_by_the_commands_that_build_the_playground() {
-    let advice =
-        "install Node 20.19+ or 22.12+ for this command; the first one in PATH is v22.11.0\n";
-    for line in ["demo", "build", "test --all"] {
-        let printed = xtask("v22.11.0", line);
+fn node_25_is_rejected_before_any_work_by_the_commands_that_need_node() {
+    let advice = "install Node 26 or later for this command; the first one in PATH is v25.9.0\n";
+    for line in
+        ["demo", "demo --engine nats", "build", "package", "node-packages", "test", "test --all"]
+    {
+        let printed = xtask("v25.9.0", line);
         assert_eq!(printed.split_once(": ").map(|(_, reason)| reason), Some(advice), "{line}");
-    }
-    for line in ["test", "demo --engine nats", "package"] {
-        assert!(!xtask("v22.11.0", line).contains(advice), "{line}");
     }
 }
 
 #[test]
 fn a_failed_part_of_the_set_up_prints_its_reason_before_the_final_list_of_failures() {
-    let printed = xtask("v18.20.0", "test --only fmt");
+    let printed = xtask("v24.21.0", "test --only fmt");
     let (early, _) = printed.split_once("FAILED").expect("the set-up fails");
-    assert!(early.contains("the first one in PATH is v18.20.0"), "{printed}");
+    assert!(early.contains("the first one in PATH is v24.21.0"), "{printed}");
 }
 
 /// Returns what xtask prints in an empty folder, for a user whose Node has that `version`.
@@ -44,7 +42,7 @@ fn xtask(version: &str, line: &str) -> String {
     let root = Path::new(env!("CARGO_TARGET_TMPDIR")).join("user-node");
     write_script(&root.join("user/node"), &format!("echo {version}"));
     write_script(&root.join("user/cargo"), "echo cargo sees $(node); exit 1");
-    write_script(&root.join("system/node"), "echo v20.19.0");
+    write_script(&root.join("system/node"), "echo v26.0.0");
     let output = Command::new(env!("CARGO_BIN_EXE_xtask"))
         .args(line.split(' '))
         .env_clear()

@@ -232,7 +232,7 @@ fn run_node(folder: &Path, jobs: &[Job]) -> Result<Vec<Hits>, String> {
         .args(jobs.iter().map(|job| format!("{},{},{}", job.size, job.policy.name(), job.seed)))
         .stderr(Stdio::inherit())
         .output()
-        .map_err(|error| format!("cannot start node: {error}; install Node 20 or later"))?;
+        .map_err(|error| format!("cannot start node: {error}; install Node 26 or later"))?;
     let parse = |line: &str| {
         let (hits, weight) = line.split_once(' ')?;
         Some((hits.parse().ok()?, weight.parse().ok()?))

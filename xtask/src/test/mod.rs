@@ -35,7 +35,7 @@ use crate::failure::Failure;
 use crate::progress::{running, say};
 use crate::project::Project;
 use crate::release::TESTS_LOCK;
-use crate::setup::{self, NodeUse, Packages};
+use crate::setup::{self, Packages};
 use crate::shell::{Printed, Tool, require_unix};
 use crate::stamp::Stamp;
 
@@ -54,8 +54,7 @@ pub(crate) fn run(project: &Project, arguments: &[String]) -> Result<ExitCode, F
         require_unix()?;
     }
     if request.steps.iter().any(|step| step.needs.contains(&Wait::Package)) {
-        let node = if request.needs_release() { NodeUse::Playground } else { NodeUse::Package };
-        node.require(project)?;
+        setup::require_node(project)?;
     }
     let node = setup::node_version(project);
     let _testing = project.lock_shared(TESTS_LOCK)?;
