@@ -18,7 +18,7 @@ body:
     id: runtime
     attributes:
       label: Runtime and system
-      placeholder: Node 24.21 on Debian 12
+      placeholder: Node 26.15 on Debian 12
     validations:
       required: true
   - type: input

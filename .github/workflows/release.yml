@@ -18,8 +18,6 @@ jobs:
         with:
           persist-credentials: false
       - uses: ./.github/actions/debian
-        with:
-          node-version: '24' # its npm can publish without a token
       - name: Install the compilers of the server's other platforms
         run: |
           apt-get install --yes --no-install-recommends gcc-aarch64-linux-gnu libc6-dev-arm64-cross musl-tools

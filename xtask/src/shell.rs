@@ -36,17 +36,6 @@ impl Tool {
         Self { command, shown: program.to_string() }
     }
 
-    /// Like [`Self::new`], but the program and its child processes use the Node binary at `node`.
-    pub(crate) fn on_node(project: &Project, program: &str, node: &Path) -> Self {
-        let (folder, usual) = (node.parent().map(Path::to_path_buf), search_path(project));
-        let path = env::join_paths(folder.into_iter().chain(env::split_paths(&usual)));
-        let mut tool = Self::new(project, program);
-        if program == "node" {
-            tool.command = Command::new(node);
-        }
-        tool.folder(project.root()).env("PATH", path.expect("Node's folder holds no colon"))
-    }
-
     /// Adds one argument.
     pub(crate) fn arg(mut self, argument: impl AsRef<OsStr>) -> Self {
         self.shown.push(' ');
@@ -197,17 +186,6 @@ mod tests {
     fn last_lines_leave_out_blank_ones() {
         assert_eq!(last_lines("one\n\ntwo\nthree\n\n", 2), "two\nthree");
         assert_eq!(last_lines("", 2), "");
-    }
-
-    #[test]
-    fn a_chosen_node_is_started_and_comes_first_in_the_path() {
-        let project = Project::locate();
-        let node = project.path("target/other/node");
-        assert_eq!(Tool::on_node(&project, "node", &node).command.get_program(), node);
-        let script = Tool::on_node(&project, "eslint", &node);
-        let path = script.command.get_envs().find(|(name, _)| *name == "PATH");
-        let path = path.and_then(|(_, value)| value).expect("it is set");
-        assert_eq!(std::env::split_paths(path).next().as_deref(), node.parent());
     }
 
     #[test]

@@ -1,9 +1,5 @@
 name: Debian
 description: Adds to the image of Rust what `cargo xtask` expects of a machine; xtask brings the rest.
-inputs:
-  node-version:
-    description: The version of Node
-    default: '20'
 runs:
   using: composite
   steps:
@@ -16,7 +12,7 @@ runs:
         git config --global --add safe.directory "$GITHUB_WORKSPACE"
     - uses: actions/setup-node@v7
       with:
-        node-version: ${{ inputs.node-version }}
+        node-version: 26
         package-manager-cache: false
     - uses: mamba-org/setup-micromamba@v3
       with:

@@ -5,10 +5,9 @@
 //!
 //! - `{CHROMEDRIVER}`, `{GECKODRIVER}`: that program's path;
 //! - `{tests:PATH}`: the files `*.test.mjs`, `*.test.cjs`, `*.test.js` and `*.test.ts` whose paths
-//!   start with PATH (Node 20 and Node 22 disagree on what a folder after `--test` means). After a
-//!   `!` come comma-separated prefixes of file names that are left to other steps. Files
-//!   `*-packed.test.*` and [`LONG_FILES`] are left out of a run without a release, and
-//!   [`SOAK_FILES`] out of a run without `LONG_SEARCHES`;
+//!   start with PATH. After a `!` come comma-separated prefixes of file names that are left to
+//!   other steps. Files `*-packed.test.*` and [`LONG_FILES`] are left out of a run without a
+//!   release, and [`SOAK_FILES`] out of a run without `LONG_SEARCHES`;
 //! - `{plain-tests:PATH}`: the files among these that `npm test` runs in full, as they are neither
 //!   packed nor long and have no further seeds; `{further-tests:PATH}`: the others;
 //! - `{built:NAME}`: the path of that binary or example in cargo's target folder;
@@ -78,13 +77,9 @@ impl Invocation {
     }
 
     /// Returns the command ready to run. Every step gets the paths of the browsers and of our own
-    /// programs in its environment. `node` replaces the first Node in `PATH`.
-    pub(super) fn tool(&self, project: &Project, node: Option<&Path>) -> Tool {
-        let tool = match node {
-            Some(node) => Tool::on_node(project, &self.words[0], node),
-            None => Tool::new(project, &self.words[0]),
-        };
-        let tool = tool.args(&self.words[1..]);
+    /// programs in its environment.
+    pub(super) fn tool(&self, project: &Project) -> Tool {
+        let tool = Tool::new(project, &self.words[0]).args(&self.words[1..]);
         // `NODE_ENV` changes what npm installs, and how bundlers and frameworks behave.
         let tool = tool.without_env("NODE_ENV");
         let tool = if compiles_for_wasm(&self.shown) { without_host_flags(tool) } else { tool };

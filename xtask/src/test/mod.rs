@@ -16,9 +16,7 @@ mod step;
 mod steps;
 
 use std::collections::HashMap;
-use std::env;
 use std::num::NonZero;
-use std::path::{self, PathBuf};
 use std::process::ExitCode;
 use std::sync::{Mutex, PoisonError};
 use std::thread::available_parallelism;
@@ -28,7 +26,7 @@ use self::command::{Invocation, for_file};
 use self::count::{Counting, Tally};
 use self::request::{Request, relative};
 use self::step::{Step, Tier, Wait};
-use self::steps::{ON_FAST_NODE, PROGRAMS, STEPS};
+use self::steps::{PROGRAMS, STEPS};
 use crate::build::{self, Flavour};
 use crate::cpu;
 use crate::failure::Failure;
@@ -36,7 +34,7 @@ use crate::progress::{running, say};
 use crate::project::Project;
 use crate::release::TESTS_LOCK;
 use crate::setup::{self, Packages};
-use crate::shell::{Printed, Tool, require_unix};
+use crate::shell::{Printed, require_unix};
 use crate::stamp::Stamp;
 
 /// Runs the steps that `arguments` choose, with what they need, and fails unless all pass.
@@ -59,11 +57,7 @@ pub(crate) fn run(project: &Project, arguments: &[String]) -> Result<ExitCode, F
     let node = setup::node_version(project);
     let _testing = project.lock_shared(TESTS_LOCK)?;
     // Read before anything is built, so that an edit during the run counts as untested.
-    let state = |step: &Step| {
-        let version = |fast: PathBuf| Tool::on_node(project, "node", &fast).arg("-v").output().ok();
-        let node = fast_node(step).map_or_else(|| node.clone(), version);
-        request.state(project, step, &node.unwrap_or_default())
-    };
+    let state = |step: &Step| request.state(project, step, node.as_deref().unwrap_or_default());
     let states = request.steps.iter().filter_map(|step| Some((step.name, state(step)?)));
     let run = Run { project, states: states.collect(), request, outcome: Mutex::default() };
     // Run more steps than there are cores: many wait for servers, browsers or cargo's lock.
@@ -98,12 +92,6 @@ pub(crate) fn run(project: &Project, arguments: &[String]) -> Result<ExitCode, F
 /// Returns the steps of `cargo xtask soak matrix`, as a list for `--only`.
 pub(crate) fn matrix() -> String {
     names(STEPS.iter().filter(|step| step.tier == Tier::Matrix)).replace(' ', "")
-}
-
-/// Returns the Node that `step` runs on, unless that is the first in `PATH`.
-fn fast_node(step: &Step) -> Option<PathBuf> {
-    let node = env::var_os("TIDECACHE_FAST_NODE").filter(|_| ON_FAST_NODE.contains(&step.name))?;
-    path::absolute(node).ok()
 }
 
 fn names<'a>(steps: impl Iterator<Item = &'a Step>) -> String {
@@ -213,7 +201,7 @@ impl Run<'_> {
         let seeded = if has_all_seeds { format!("ALL_SEEDS=1 {line}") } else { line.to_string() };
         let invocation =
             Invocation::parse(project, compiler, &seeded, self.request.needs_release())?;
-        let tool = invocation.tool(project, fast_node(step).as_deref());
+        let tool = invocation.tool(project);
         let printed = tool.printing_to(&project.log(log))?;
         Ok((invocation, printed))
     }
@@ -250,7 +238,6 @@ impl Run<'_> {
         let shown: String = invocation.shown().chars().take(200).collect();
         let mut lines = vec![format!("FAILED {}: {shown}", step.name)];
         lines.extend(said.iter().map(|line| format!("    {line}")));
-        lines.extend(fast_node(step).map(|node| format!("  its Node: {}", node.display())));
         lines.push(format!("  its whole output: target/xtask/logs/{log}.log"));
         lines.push(format!("  to repeat: cargo xtask test{all} {which}"));
         (tally, lines)

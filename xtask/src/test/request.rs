@@ -205,16 +205,6 @@ mod tests {
     }
 
     #[test]
-    fn steps_for_the_fast_node_exist_and_leave_the_package_to_the_machines_node() {
-        let fast = super::super::steps::ON_FAST_NODE;
-        assert_eq!(
-            names(&format!("--only {}", fast.join(","))).map(|it| it.len()),
-            Some(fast.len())
-        );
-        assert!(["js", "js-http", "package"].iter().all(|name| !fast.contains(name)));
-    }
-
-    #[test]
     fn steps_have_unique_names_and_a_command() {
         for (position, step) in STEPS.iter().enumerate() {
             assert!(STEPS[..position].iter().all(|other| other.name != step.name));

@@ -101,7 +101,7 @@ pub(super) const STEPS: &[Step] = &[
             "{linted} cargo build --quiet {pages} --all-targets",
             "wasm-bindgen --target web --no-typescript --out-dir examples/board/public/rust/pkg \
              --out-name board target/wasm32-unknown-unknown/debug/tidecache-board.wasm",
-            "{offline-test} {tests:tests/browser/rust-}",
+            "{node-test} {tests:tests/browser/rust-}",
         ],
     },
     Step {
@@ -110,7 +110,7 @@ pub(super) const STEPS: &[Step] = &[
         affected_by: &[
             PACKAGE, RUST, &["*.md", "xtask/docs", "tests/docs", "benches/js", "packaging"],
         ],
-        commands: &["{offline-test} {tests:tests/docs} {tests:benches/js/tests}"],
+        commands: &["{node-test} {tests:tests/docs} {tests:benches/js/tests}"],
     },
     Step {
         name: "release", about: "a release could be made; the crate packs",
@@ -137,8 +137,8 @@ pub(super) const STEPS: &[Step] = &[
         tier: Wide, counting: NodeTest, needs: &[Package, Programs, BROWSERS],
         affected_by: &[PACKAGE, &["tests/package", "examples", "xtask/src/hit_ratio"], INSTALL],
         commands: &[
-            "{offline-test} --test-concurrency=2 {tests:tests/package!git-,install.,install-}",
-            // This one is not offline: npm queries its registry for the optional peers.
+            "{node-test} --test-concurrency=2 {tests:tests/package!git-,install.,install-}",
+            // npm queries its registry for the optional peers.
             "{node-test} {tests:tests/package/install.}",
         ],
     },
@@ -147,7 +147,7 @@ pub(super) const STEPS: &[Step] = &[
         tier: Wide, counting: NodeTest, needs: &[Package, Programs, ENGINES, BROWSERS],
         affected_by: &[PACKAGE, RUST, &["tests/engines", "examples"]],
         commands: &[
-            "{offline-test} --test-concurrency=3 \
+            "{node-test} --test-concurrency=3 \
              {tests:tests/engines!gateway,pgbouncer}",
         ],
     },
@@ -156,7 +156,7 @@ pub(super) const STEPS: &[Step] = &[
         tier: Wide, counting: NodeTest, needs: &[Package, Programs, ENGINES, BROWSERS],
         affected_by: &[PACKAGE, RUST, &["tests/node", "tests/golden/node.txt"]],
         commands: &[
-            "{offline-test} --test-force-exit --test-concurrency=3 \
+            "{node-test} --test-force-exit --test-concurrency=3 \
              {tests:tests/node!haproxy,alerts}",
         ],
     },
@@ -165,7 +165,7 @@ pub(super) const STEPS: &[Step] = &[
         tier: Wide, counting: NodeTest, needs: &[Package, Programs, ENGINES, BROWSERS],
         affected_by: &[PACKAGE, RUST, &["tests/engines", "examples"]],
         commands: &[
-            "{offline-test} --test-concurrency=3 \
+            "{node-test} --test-concurrency=3 \
              {tests:tests/engines/gateway}",
         ],
     },
@@ -173,21 +173,21 @@ pub(super) const STEPS: &[Step] = &[
         name: "cluster", about: "three nodes and 32 clients in processes of their own, and faults",
         tier: Wide, counting: NodeTest, needs: &[Package, Programs],
         affected_by: &[PACKAGE, RUST, &["tests/cluster-e2e", "tests/cluster"]],
-        commands: &["{offline-test} --test-concurrency=3 {tests:tests/cluster-e2e}"],
+        commands: &["{node-test} --test-concurrency=3 {tests:tests/cluster-e2e}"],
     },
     Step {
         name: "browser", about: "the packed package in Chromium and Firefox",
         tier: Wide, counting: NodeTest,
         needs: &[Package, Programs, BROWSERS, ENGINES, FRAMEWORKS],
         affected_by: &[PACKAGE, &["tests/browser", "examples"], BROWSER_GUIDES],
-        commands: &["{offline-test} --test-concurrency=2 {tests:tests/browser!http-,rust-,more-}"],
+        commands: &["{node-test} --test-concurrency=2 {tests:tests/browser!http-,rust-,more-}"],
     },
     Step {
         name: "www", about: "the playground in Chromium: each panel opens, also offline",
         tier: Wide, counting: NodeTest, needs: &[Package, Programs, BROWSERS],
         affected_by: &[PACKAGE, RUST, &["tests/www", "www", "xtask/js"]],
         commands: &[
-            "{offline-test} --test-concurrency=2 {tests:tests/www/shell} \
+            "{node-test} --test-concurrency=2 {tests:tests/www/shell} \
              {tests:tests/www/offline} {tests:tests/www/stampede}",
         ],
     },
@@ -197,7 +197,7 @@ pub(super) const STEPS: &[Step] = &[
         needs: &[Package, Programs, ENGINES, BROWSERS, FRAMEWORKS],
         affected_by: &[PACKAGE, &["tests/adapters", "examples/react"]],
         commands: &[
-            "{offline-test} --test-concurrency=3 {tests:tests/adapters!next-webpack,next-bundles}",
+            "{node-test} --test-concurrency=3 {tests:tests/adapters!next-webpack,next-bundles}",
         ],
     },
     Step {
@@ -205,19 +205,19 @@ pub(super) const STEPS: &[Step] = &[
         tier: Wide, counting: NodeTest,
         needs: &[Package, Programs, ENGINES, BROWSERS, FRAMEWORKS],
         affected_by: &[PACKAGE, RUST, &["tests/released", "packaging/releases"]],
-        commands: &["{offline-test} --test-concurrency=2 {tests:tests/released}"],
+        commands: &["{node-test} --test-concurrency=2 {tests:tests/released}"],
     },
     Step {
         name: "rust-client", about: "cluster::Client with real nodes, engines and the package",
         tier: Wide, counting: Libtest, needs: &[Package, Programs, ENGINES],
         affected_by: &[PACKAGE, RUST, &["tests/cluster", "docs/rust-cluster.md"]],
-        commands: &["{offline} {linted} cargo test --quiet {programs} --test client"],
+        commands: &["{linted} cargo test --quiet {programs} --test client"],
     },
     Step {
         name: "browser-http", about: "the response cache in Chromium and Firefox",
         tier: Wide, counting: NodeTest, needs: &[Package, BROWSERS],
         affected_by: &[PACKAGE, &["tests/browser", "examples"]],
-        commands: &["{offline-test} --test-concurrency=2 {tests:tests/browser/http-}"],
+        commands: &["{node-test} --test-concurrency=2 {tests:tests/browser/http-}"],
     },
     Step {
         name: "lint-ts", about: "eslint with the strict, type-aware rules",
@@ -229,22 +229,22 @@ pub(super) const STEPS: &[Step] = &[
         name: "http-conformance", about: "the outside suite of HTTP caches: fetch and proxy",
         tier: Wide, counting: NodeTest, needs: &[Package, BROWSERS],
         affected_by: &[PACKAGE, &["tests/http-conformance", "examples/proxy"]],
-        commands: &["{offline-test} --test-concurrency=1 {tests:tests/http-conformance}"],
+        commands: &["{node-test} --test-concurrency=1 {tests:tests/http-conformance}"],
     },
     Step {
         name: "origins", about: "revalidation with Express, Hono and nginx, beside other caches",
         tier: Wide, counting: NodeTest, needs: &[Package, BROWSERS, ENGINES, FRAMEWORKS],
         affected_by: &[PACKAGE, &["tests/origins", "tests/adapters/apps"]],
-        commands: &["{offline-test} --test-concurrency=1 {tests:tests/origins}"],
+        commands: &["{node-test} --test-concurrency=1 {tests:tests/origins}"],
     },
     Step {
         name: "webkit", about: "the packed package in WebKit; real navigations, also in Chromium",
         tier: Wide, counting: NodeTest, needs: &[Package, BROWSERS],
         affected_by: &[PACKAGE, &["tests/webkit"]],
         commands: &[if cfg!(target_os = "linux") {
-            "{offline-test} --test-concurrency=2 {tests:tests/webkit}"
+            "{node-test} --test-concurrency=2 {tests:tests/webkit}"
         } else {
-            "{offline-test} tests/webkit/navigations.test.mjs"
+            "{node-test} tests/webkit/navigations.test.mjs"
         }],
     },
     Step {
@@ -252,7 +252,7 @@ pub(super) const STEPS: &[Step] = &[
         tier: Npm, counting: NodeTest, needs: &[Package],
         affected_by: &[PACKAGE, JS_TESTS],
         commands: &[
-            "{offline-test} --test-concurrency=3 \
+            "{node-test} --test-concurrency=3 \
              {tests:tests/js/base} {tests:tests/js/wasm} {tests:tests/js/local/slots} \
              {tests:tests/js/local/store} {tests:tests/js/local/cache} \
              {tests:tests/js/local/extend}",
@@ -263,7 +263,7 @@ pub(super) const STEPS: &[Step] = &[
         tier: Npm, counting: NodeTest, needs: &[Package],
         affected_by: &[PACKAGE, JS_TESTS],
         commands: &[
-            "{offline-test} --test-concurrency=3 \
+            "{node-test} --test-concurrency=3 \
              {tests:tests/js/local/model} {tests:tests/js/local/bytes} \
              {tests:tests/js/local/lru}",
         ],
@@ -273,7 +273,7 @@ pub(super) const STEPS: &[Step] = &[
         tier: Wide, counting: ExitCode, needs: &[Package],
         affected_by: &[PACKAGE, &["tests/package", "www"]],
         commands: &[
-            "{offline} node tests/package/types.mjs",
+            "node tests/package/types.mjs",
             "node node_modules/typescript-next/bin/tsc --project www/tsconfig.json",
         ],
     },
@@ -281,14 +281,14 @@ pub(super) const STEPS: &[Step] = &[
         name: "js-http", about: "the response cache in Node",
         tier: Npm, counting: NodeTest, needs: &[Package],
         affected_by: &[PACKAGE, JS_TESTS],
-        commands: &["{offline-test} --test-concurrency=3 {tests:tests/js/http}"],
+        commands: &["{node-test} --test-concurrency=3 {tests:tests/js/http}"],
     },
     Step {
         name: "js-cluster", about: "the distributed cache in Node; in --all also `routeCache`",
         tier: Npm, counting: NodeTest, needs: &[Package],
         affected_by: &[PACKAGE, JS_TESTS],
         commands: &[
-            "{offline-test} --test-concurrency=3 \
+            "{node-test} --test-concurrency=3 \
              {tests:tests/js/cluster} {tests:tests/js/adapters}",
         ],
     },
@@ -303,8 +303,8 @@ pub(super) const STEPS: &[Step] = &[
         tier: Npm, counting: ExitCode, needs: &[Package],
         affected_by: &[PACKAGE, &["examples"]],
         commands: &[
-            "{offline} node examples/demo.mjs",
-            "{offline} node examples/three-nodes/main.mjs",
+            "node examples/demo.mjs",
+            "node examples/three-nodes/main.mjs",
         ],
     },
     Step {
@@ -317,14 +317,14 @@ pub(super) const STEPS: &[Step] = &[
         name: "readme", about: "the examples of this manual and of the previous release's run",
         tier: Wide, counting: ExitCode, needs: &[Package],
         affected_by: &[PACKAGE, &["*README.md", "docs", "*manual.md", "tests/package/readme.mjs"]],
-        commands: &["{offline} node tests/package/readme.mjs"],
+        commands: &["node tests/package/readme.mjs"],
     },
     Step {
         name: "mutants", about: "`soak mutants` tells a killed mutant from a surviving one",
         tier: if cfg!(target_os = "linux") { Wide } else { Matrix },
         counting: NodeTest, needs: &[Package],
         affected_by: &[PACKAGE, &["xtask/js", "tests/soak/mutants"]],
-        commands: &["{offline-test} {tests:tests/soak/mutants}"],
+        commands: &["{node-test} {tests:tests/soak/mutants}"],
     },
     Step {
         name: "fmt", about: "rustfmt and prettier leave every file as it is",
@@ -598,28 +598,6 @@ pub(super) const STEPS: &[Step] = &[
     },
 ];
 
-/// The steps that run on the Node that `TIDECACHE_FAST_NODE` names, if it is set. CI names the
-/// newest, which needs a third to a half less CPU time than Node 20.
-pub(super) const ON_FAST_NODE: &[&str] = &[
-    // Here Node only runs a tool.
-    "fmt",
-    "lint-ts",
-    "docs",
-    "types",
-    // Here Node drives browsers.
-    "browser",
-    "browser-http",
-    "webkit",
-    "www",
-    // Other steps test the same classes on the machine's Node.
-    "js-twins",
-    "js-cluster",
-    "cluster",
-    "engines",
-    "gateways",
-    "node",
-];
-
 /// Files below tests/ that run only in `soak seeds`, or if they are named. CI has other tests of
 /// the same code.
 pub(super) const SOAK_FILES: &[&str] = &[
@@ -708,10 +686,6 @@ pub(super) static PROGRAMS: Step = Step {
 
 /// Placeholders that several steps share. An expansion may use placeholders from later in the list.
 pub(super) const SHORTHANDS: &[(&str, &str)] = &[
-    ("{offline-test}", "{offline} {node-test}"),
-    // For programs that download nothing. Where the variable is set, as behind a company's proxy,
-    // Node 20 parses all certificates at each start, which takes longer than the start itself.
-    ("{offline}", "NODE_EXTRA_CA_CERTS="),
     ("{node-test}", "node --test --test-reporter=spec"),
     // Optimises only our crate, so the dependencies that `cargo test` has built are reused.
     (
