@@ -84,7 +84,8 @@ fn board(project: &Project, once: bool) -> Result<(), Failure> {
 /// Compiles the package `tidecache-NAME` for browsers, to `NAME.js` and its module in `folder`.
 fn compile_page(project: &Project, name: &str, folder: &str) -> Result<(), Failure> {
     Prerequisite::Runner.install(project)?;
-    let cargo = setup::wasm_compiler(project, true)?.cargo(project);
+    setup::wasm_target(project)?;
+    let cargo = setup::without_host_flags(Tool::new(project, "cargo"));
     run_step(project, "build: page", || {
         let package = format!("--package=tidecache-{name}");
         cargo.args(["build", &package, "--target=wasm32-unknown-unknown"]).logged(project, name)?;

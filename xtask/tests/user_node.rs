@@ -35,6 +35,13 @@ fn a_failed_part_of_the_set_up_prints_its_reason_before_the_final_list_of_failur
     assert!(early.contains("the first one in PATH is v24.21.0"), "{printed}");
 }
 
+#[test]
+fn a_missing_wasm32_target_that_rustup_cannot_add_is_an_error_with_the_command_to_run() {
+    let printed = xtask("v26.1.0", "test --only no-std");
+    assert!(printed.contains("the server is unreachable"), "{printed}");
+    assert!(printed.contains("run: rustup target add wasm32-unknown-unknown"), "{printed}");
+}
+
 /// Returns what xtask prints in an empty folder, for a user whose Node has that `version`.
 fn xtask(version: &str, line: &str) -> String {
     static FOLDER_LOCK: Mutex<()> = Mutex::new(());
@@ -42,6 +49,8 @@ fn xtask(version: &str, line: &str) -> String {
     let root = Path::new(env!("CARGO_TARGET_TMPDIR")).join("user-node");
     write_script(&root.join("user/node"), &format!("echo {version}"));
     write_script(&root.join("user/cargo"), "echo cargo sees $(node); exit 1");
+    write_script(&root.join("user/rustc"), "echo sysroot-without-targets");
+    write_script(&root.join("user/rustup"), "echo the server is unreachable; exit 1");
     write_script(&root.join("system/node"), "echo v26.0.0");
     let output = Command::new(env!("CARGO_BIN_EXE_xtask"))
         .args(line.split(' '))

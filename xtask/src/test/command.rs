@@ -12,8 +12,6 @@
 //!   packed nor long and have no further seeds; `{further-tests:PATH}`: the others;
 //! - `{built:NAME}`: the path of that binary or example in cargo's target folder;
 //! - the names of [`SHORTHANDS`].
-//!
-//! A command that compiles for wasm32 runs under the compiler that has the target.
 
 use std::env;
 use std::path::{Path, PathBuf};
@@ -21,7 +19,7 @@ use std::path::{Path, PathBuf};
 use super::steps::{LONG_FILES, SHORTHANDS, SOAK_FILES};
 use crate::failure::Failure;
 use crate::project::Project;
-use crate::setup::{WasmCompiler, browser_environment, without_host_flags};
+use crate::setup::{browser_environment, without_host_flags};
 use crate::shell::Tool;
 use crate::stamp::files_below;
 
@@ -34,26 +32,16 @@ pub(super) struct Invocation {
 }
 
 impl Invocation {
-    /// Expands a `line` of the step table for this machine. `compiler` is called only if the
-    /// command compiles for wasm32. `has_release` is whether `pkg/` holds a release build.
+    /// Expands a `line` of the step table for this machine. `has_release` is whether `pkg/` holds
+    /// a release build.
     ///
     /// # Errors
     /// When a browser driver or the test files that it needs are missing.
-    pub(super) fn parse(
-        project: &Project,
-        compiler: impl FnOnce() -> Result<WasmCompiler, Failure>,
-        line: &str,
-        has_release: bool,
-    ) -> Result<Self, Failure> {
+    pub(super) fn parse(project: &Project, line: &str, has_release: bool) -> Result<Self, Failure> {
         let line = SHORTHANDS
             .iter()
             .fold(line.to_string(), |line, (name, words)| line.replace(name, words));
         let mut variables: Vec<(String, String)> = Vec::new();
-        if compiles_for_wasm(&line)
-            && let Some(name) = compiler()?.rustup_toolchain()
-        {
-            variables.push(("RUSTUP_TOOLCHAIN".into(), name.into()));
-        }
         let mut words = Vec::new();
         for word in line.split_whitespace() {
             match word.split_once('=') {
@@ -82,7 +70,7 @@ impl Invocation {
         let tool = Tool::new(project, &self.words[0]).args(&self.words[1..]);
         // `NODE_ENV` changes what npm installs, and how bundlers and frameworks behave.
         let tool = tool.without_env("NODE_ENV");
-        let tool = if compiles_for_wasm(&self.shown) { without_host_flags(tool) } else { tool };
+        let tool = if self.compiles_for_wasm() { without_host_flags(tool) } else { tool };
         let tool = own_programs(project)
             .filter(|(name, _)| env::var_os(name).is_none())
             .fold(tool, |tool, (name, path)| tool.env(name, path));
@@ -91,16 +79,16 @@ impl Invocation {
             // wasm-bindgen's test runner starts the first driver in its environment, so hide them
             // all. Each of its steps sets the one that it needs.
             .fold(tool, |tool, (name, path)| {
-                let is_hidden = name.ends_with("DRIVER") && compiles_for_wasm(&self.shown);
+                let is_hidden = name.ends_with("DRIVER") && self.compiles_for_wasm();
                 if is_hidden { tool.without_env(name) } else { tool.env(name, path) }
             });
         self.variables.iter().fold(tool, |tool, (name, value)| tool.env(name, value))
     }
-}
 
-/// Returns whether a command of the table needs the wasm32 target.
-fn compiles_for_wasm(line: &str) -> bool {
-    line.contains("wasm32-unknown-unknown") || line.contains("wasm-pack ")
+    /// Returns whether the command needs the wasm32 target.
+    pub(super) fn compiles_for_wasm(&self) -> bool {
+        self.shown.contains("wasm32-unknown-unknown") || self.shown.contains("wasm-pack ")
+    }
 }
 
 /// Returns the word or words that `word` stands for.
@@ -234,27 +222,24 @@ mod tests {
     use super::super::steps::STEPS;
     use super::{Invocation, for_file, is_test_file, test_files};
     use crate::project::Project;
-    use crate::setup::WasmCompiler;
     use crate::soak::SEARCHING_STEPS;
     use crate::stamp::files_below;
 
-    fn shown(compiler: WasmCompiler, line: &str) -> String {
-        let parsed = Invocation::parse(&Project::locate(), || Ok(compiler), line, false);
-        parsed.expect("nothing to look up").shown().to_string()
+    fn parsed(line: &str) -> Invocation {
+        Invocation::parse(&Project::locate(), line, false).expect("nothing to look up")
     }
 
     #[test]
-    fn command_for_wasm32_runs_under_the_compiler_that_has_it() {
-        let line = "A=1 cargo build --target wasm32-unknown-unknown";
-        assert_eq!(shown(WasmCompiler::Pinned, line), line);
-        assert_eq!(shown(WasmCompiler::Debian, line), format!("RUSTUP_TOOLCHAIN=web {line}"));
-        assert_eq!(shown(WasmCompiler::Debian, "cargo test"), "cargo test");
+    fn only_commands_for_wasm32_need_that_target() {
+        assert!(parsed("A=1 cargo build {wasm}").compiles_for_wasm());
+        assert!(parsed("wasm-pack test").compiles_for_wasm());
+        assert!(!parsed("cargo test").compiles_for_wasm());
     }
 
     #[test]
     fn word_with_an_equals_sign_is_a_variable_only_before_the_program() {
         let line = "node --test-reporter=spec *.mjs";
-        assert_eq!(shown(WasmCompiler::Pinned, line), "node --test-reporter=spec '*.mjs'");
+        assert_eq!(parsed(line).shown(), "node --test-reporter=spec '*.mjs'");
     }
 
     #[test]
@@ -331,7 +316,6 @@ mod tests {
     #[test]
     fn folder_without_test_files_is_an_error() {
         let line = "node --test {tests:xtask/js}";
-        let compiler = || Ok(WasmCompiler::Pinned);
-        assert!(Invocation::parse(&Project::locate(), compiler, line, false).is_err());
+        assert!(Invocation::parse(&Project::locate(), line, false).is_err());
     }
 }

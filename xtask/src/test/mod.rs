@@ -196,13 +196,13 @@ impl Run<'_> {
     ) -> Result<(Invocation, Printed), Failure> {
         let (project, is_all) = (self.project, self.request.is_all);
         let has_all_seeds = step.tier.is_thorough() || (step.tier == Tier::Npm && is_all);
-        let compiler = || setup::wasm_compiler(project, true);
         // The line itself can override `ALL_SEEDS`, since the later variable wins.
         let seeded = if has_all_seeds { format!("ALL_SEEDS=1 {line}") } else { line.to_string() };
-        let invocation =
-            Invocation::parse(project, compiler, &seeded, self.request.needs_release())?;
-        let tool = invocation.tool(project);
-        let printed = tool.printing_to(&project.log(log))?;
+        let invocation = Invocation::parse(project, &seeded, self.request.needs_release())?;
+        if invocation.compiles_for_wasm() {
+            setup::wasm_target(project)?;
+        }
+        let printed = invocation.tool(project).printing_to(&project.log(log))?;
         Ok((invocation, printed))
     }
 

@@ -579,7 +579,7 @@ pub(super) const STEPS: &[Step] = &[
             &["tests/frameworks/leptos", "tests/frameworks/leptos.test.mjs", "docs/rust.md"],
         ],
         commands: &[
-            // Naming the target in the command makes xtask select the compiler that has it.
+            // Naming the target in the command makes xtask install it.
             "CARGO_BUILD_TARGET=wasm32-unknown-unknown {node-test} {tests:tests/frameworks/leptos}",
         ],
     },
