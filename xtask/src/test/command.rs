@@ -13,7 +13,7 @@
 //! - `{built:NAME}`: the path of that binary or example in cargo's target folder;
 //! - the names of [`SHORTHANDS`].
 
-use std::env;
+use std::env::{self, consts::EXE_EXTENSION};
 use std::path::{Path, PathBuf};
 
 use super::steps::{LONG_FILES, SHORTHANDS, SOAK_FILES};
@@ -166,12 +166,8 @@ fn built(project: &Project, name: &str) -> PathBuf {
 /// Returns our binaries that tests start, with their environment variables. Without the variable, a
 /// test calls cargo, and has to wait for any other compilation.
 fn own_programs(project: &Project) -> impl Iterator<Item = (&'static str, PathBuf)> {
-    // A test binary has a hash in its name. The newest one was built from the current sources.
-    let is_checker = |file: &PathBuf| {
-        let name = file.file_name().unwrap_or_default().to_string_lossy();
-        name.starts_with("history-") && file.extension().is_none()
-    };
-    let checkers = files_below(&built(project, "deps")).into_iter().filter(is_checker);
+    // The newest one was built from the current sources.
+    let checkers = test_binaries(project, "tidecache", "history");
     let checker = checkers.max_by_key(|file| file.metadata().and_then(|it| it.modified()).ok());
     let programs = [
         ("TIDECACHE_NODE", built(project, "tidecache-node")),
@@ -179,6 +175,16 @@ fn own_programs(project: &Project) -> impl Iterator<Item = (&'static str, PathBu
         ("TIDECACHE_HISTORY", checker.unwrap_or_default()),
     ];
     programs.into_iter().filter(|(_, path)| path.is_file())
+}
+
+/// Returns every build of the test target `name` of `package`. Each has a hash in its file name.
+fn test_binaries(project: &Project, package: &str, name: &str) -> impl Iterator<Item = PathBuf> {
+    let prefix = format!("{name}-");
+    let is_binary = move |file: &PathBuf| {
+        let name = file.file_name().unwrap_or_default().to_string_lossy();
+        name.starts_with(&prefix) && file.extension().unwrap_or_default() == EXE_EXTENSION
+    };
+    files_below(&built(project, "build").join(package)).into_iter().filter(is_binary)
 }
 
 /// Returns the test files that `which` selects, relative to the root.
@@ -240,6 +246,14 @@ mod tests {
     fn word_with_an_equals_sign_is_a_variable_only_before_the_program() {
         let line = "node --test-reporter=spec *.mjs";
         assert_eq!(parsed(line).shown(), "node --test-reporter=spec '*.mjs'");
+    }
+
+    #[test]
+    fn test_binaries_are_found_where_cargo_puts_them() {
+        let own = std::env::current_exe().expect("it runs");
+        let project = Project::locate();
+        let mut found = super::test_binaries(&project, "xtask", "xtask");
+        assert!(found.any(|file| file.file_name() == own.file_name()), "{}", own.display());
     }
 
     #[test]
