@@ -12,7 +12,7 @@ import { LIBRARIES } from '../../lib/servers/redis-clients.mjs';
 import { interceptCommands } from '../../lib/servers/redis-commands.mjs';
 import { PROGRAMS, RedisServers } from '../../lib/servers/redis-servers.mjs';
 import { loadSource } from '../../lib/source.mjs';
-import { ENDLESS_TIMEOUT_MS } from '../../lib/wait.mjs';
+import { ENDLESS_TIMEOUT_MS, LONG_TIMEOUT_MS } from '../../lib/wait.mjs';
 import { newCache } from '../lib/caches.mjs';
 
 let redis;
@@ -31,7 +31,8 @@ async function printedBy(code) {
     ${code}`;
   const cwd = fileURLToPath(new URL('../../..', import.meta.url));
   const words = ['--input-type=module', '--eval', program];
-  return (await promisify(execFile)(process.execPath, words, { cwd })).stdout.trim();
+  const options = { cwd, timeout: LONG_TIMEOUT_MS };
+  return (await promisify(execFile)(process.execPath, words, options)).stdout.trim();
 }
 
 test('getOrSet creates at most 24 Promises for a hit in a namespace', async () => {
@@ -61,6 +62,33 @@ test('a process ends without close(), although the timer of its last call is kep
     process.on('exit', () => console.log('ended'));`);
   assert.equal(last, 'ended');
 });
+
+for (const [name, write] of Object.entries({
+  'a conditional set': "far.set('k', 1, ONCE)",
+  'a burst of conditional sets': "Promise.any([...'abc'].map((key) => far.set(key, 1, ONCE)))",
+})) {
+  test(`a process ends although Redis is down, after ${name} has failed`, async () => {
+    const last = await printedBy(`
+      const { TcpProxy } = await import('./tests/lib/proxy.mjs');
+      const { until } = await import('./tests/lib/wait.mjs');
+      const ONCE = { ifAbsent: true };
+      const line = await TcpProxy.start(${redis.port});
+      const behind = new Redis(line.port, '127.0.0.1').on('error', () => {});
+      const far = new DistributedCache({
+        engine: redisEngine({ client: behind, prefix: process.pid + ':' }),
+        timeout: ${ENDLESS_TIMEOUT_MS},
+      });
+      await far.connect();
+      line.hold('down');
+      const failed = ${write}.then(() => 'stored', () => 'failed');
+      await until('it is written', async () => (await client.keys(process.pid + ':?')).length);
+      await line.close();
+      console.log(await failed);
+      behind.disconnect();
+      client.disconnect();`);
+    assert.equal(last, 'failed');
+  });
+}
 
 test('a call on a reused timer keeps the process alive', async () => {
   const counts = await printedBy(`
