@@ -1,10 +1,7 @@
 /** Measures the CPU time per request of Hono and Fastify, with and without the response cache. */
-import { execFileSync } from 'node:child_process';
-import { existsSync } from 'node:fs';
-
 import { BROWSER, measure, Server, versionIn, versionsOf } from '../lib/http-servers.mjs';
 import { casesOf, figureOf, printHead, printTable, quotient } from '../lib/report.mjs';
-import { chosen, NODE_24 } from '../lib/rounds.mjs';
+import { chosen } from '../lib/rounds.mjs';
 
 const script = new URL('server.mjs', import.meta.url);
 
@@ -18,24 +15,20 @@ const CASES = [
   { name: 'hit, browser', target: () => '/stored', isHit: true, headers: BROWSER, isExtra: true },
 ];
 
-/** Measures in this Node and in Node 24, and returns the report. */
+/** Measures each framework, and returns the report. */
 export async function runApps(options) {
-  const versions = versionsOf(['hono', 'hono5', '@hono/node-server', 'fastify']);
+  const versions = versionsOf(['hono', '@hono/node-server', 'fastify']);
   const { folder, before } = options;
   const builds = { 'no cache': undefined, ...(before && { before }), cache: folder };
   const contestants = Object.keys(builds);
-  const nodes = new Set([process.execPath, NODE_24]);
   const cells = [];
-  for (const node of [...nodes].filter(existsSync)) {
-    const [line] = /\d+/.exec(execFileSync(node, ['--version']));
-    for (const framework of ['Hono', 'Fastify']) {
-      const cellOf = (one) => ({ ...one, name: `${framework}, Node ${line}: ${one.name}` });
-      const own = chosen(CASES.map(cellOf), options);
-      const start = ([who, build]) => new Server(who, node, { framework, folder: build }, script);
-      const servers = own.length > 0 ? Object.entries(builds).map(start) : [];
-      const results = await measure(own, servers, options);
-      cells.push(...own.map(({ name }, at) => ({ name, contestants, rounds: results[at] })));
-    }
+  for (const framework of ['Hono', 'Fastify']) {
+    const cellOf = (one) => ({ ...one, name: `${framework}: ${one.name}` });
+    const own = chosen(CASES.map(cellOf), options);
+    const start = ([who, build]) => new Server(who, { framework, folder: build }, script);
+    const servers = own.length > 0 ? Object.entries(builds).map(start) : [];
+    const results = await measure(own, servers, options);
+    cells.push(...own.map(({ name }, at) => ({ name, contestants, rounds: results[at] })));
   }
   printHead('apps', ABOUT);
   const heads = contestants.map((who) =>

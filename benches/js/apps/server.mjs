@@ -12,15 +12,13 @@ const { framework, folder } = JSON.parse(process.argv[2]);
 const require = createRequire(new URL('../../../target/adapters/', import.meta.url));
 const load = (file) => import(pathToFileURL(path.join(folder, file)).href);
 
-/** Hono 5 needs Node 22. */
-const HONO = parseInt(process.versions.node) >= 22 ? 'hono5' : 'hono';
 const ITEMS = Array.from({ length: 40 }, (_, id) => ({ id, name: `item ${id}`, price: id * 3 }));
 const STORED = { 'cache-control': 's-maxage=3600' };
 const cache = folder && (await load('http.js')).createCache({ shared: true, storage: 'memory' });
 
 const START = {
   async Hono() {
-    const app = new (require(HONO).Hono)();
+    const app = new (require('hono').Hono)();
     if (cache) app.use((await load('hono.js')).responseCache(app, cache));
     app.get('/stored', (context) => context.json(ITEMS, 200, STORED));
     app.get('/plain', (context) => context.json(ITEMS));

@@ -5,7 +5,7 @@ import { NatsServers } from '../../../tests/lib/servers/nats-servers.mjs';
 import { buildServer } from '../../../tests/lib/servers/release-build.mjs';
 import { versionsOf } from '../lib/machine.mjs';
 import { casesOf, figureOf, printHead, printTable } from '../lib/report.mjs';
-import { chosen, newNodeVersion, runNewNode, runRounds } from '../lib/rounds.mjs';
+import { chosen, runNode, runRounds } from '../lib/rounds.mjs';
 import { Server } from '../lib/servers.mjs';
 
 const script = fileURLToPath(new URL('cell.mjs', import.meta.url));
@@ -45,7 +45,7 @@ export async function runClientCost(options) {
     };
     const parameters = { urls, tasks: 64, ms: quick ? 500 : 1200 };
     const [part, cells] = ['client-cost', [{ name: 'get and set', parameters, contestants }]];
-    const measure = (...cell) => runNewNode(script, ...cell);
+    const measure = (...cell) => runNode(script, ...cell);
     const [results] = await runRounds({ ...options, part, measure, cells, count: rounds });
     printHead(part, ABOUT);
     const byCall = CALLS.map((call) =>
@@ -59,7 +59,6 @@ export async function runClientCost(options) {
     return {
       tables: [printTable(['µs of CPU', ...CALLS], rows)],
       cases: casesOf(calls, byCall),
-      node: newNodeVersion(),
       versions: versionsOf(['ioredis', 'redis', '@nats-io/nats-core']),
     };
   } finally {

@@ -10,7 +10,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 
 import CachePolicy from 'http-cache-semantics';
-import { Agent, fetch as undiciFetch, interceptors } from 'undici8';
+import { Agent, fetch as undiciFetch, interceptors } from 'undici';
 
 import { median } from '../lib/statistics.mjs';
 import { loadInsides, loadPackage } from './source.mjs';

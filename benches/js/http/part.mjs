@@ -3,7 +3,7 @@ import { fileURLToPath } from 'node:url';
 
 import { versionsOf } from '../lib/machine.mjs';
 import { figure, printHead, printTable } from '../lib/report.mjs';
-import { runNewNode } from '../lib/rounds.mjs';
+import { runNode } from '../lib/rounds.mjs';
 import { byteHitRatios } from './bytes.mjs';
 
 const ABOUT = `Microseconds of CPU time (decision.mjs), and the requested bytes that a cache of 3 % of all bytes
@@ -12,7 +12,7 @@ had (bytes.mjs).`;
 /** Measures the response cache and returns the report. */
 export async function runHttp({ rounds, environment }) {
   const script = fileURLToPath(new URL('decision.mjs', import.meta.url));
-  const us = await runNewNode(script, { rounds }, environment);
+  const us = await runNode(script, { rounds }, environment);
   const bytes = await byteHitRatios({ seed: 1, policies: ['frecency'] }, 0.03);
   printHead('http', ABOUT);
   const row = (what, own, name, other) => [what, figure(own), `${name}: ${figure(other)}`];
@@ -23,6 +23,6 @@ export async function runHttp({ rounds, environment }) {
   ];
   return {
     tables: [printTable(['', 'Tidecache', 'Other'], rows)],
-    versions: versionsOf(['undici8', 'http-cache-semantics', 'lru-cache']),
+    versions: versionsOf(['undici', 'http-cache-semantics', 'lru-cache']),
   };
 }

@@ -4,8 +4,7 @@
  *
  * From a part's report, `tables` and the `versions` of the compared libraries go into a page of
  * docs/, `details` into the block `PART:details`, `cases` into docs/data/PART.csv, `chart` into
- * docs/data/PART.svg, and `headline` into the README. `node` is the version of Node, if the part
- * has run in a different one.
+ * docs/data/PART.svg, and `headline` into the README.
  */
 import { readdir, readFile, writeFile } from 'node:fs/promises';
 import path from 'node:path';
@@ -39,9 +38,7 @@ export async function writeDocs({ reports, machine }, folder = root) {
       if (part === MACHINE) return isWhole ? measuredOn : undefined;
       if (reports[part]?.[field] === undefined) return undefined;
       const isNamed = text.includes(`<!-- bench:${MACHINE} -->${isWhole ? '' : `${measuredOn}<`}`);
-      const { node } = reports[part];
-      const run = isNamed ? node && `Node ${node}` : runOf(machine, node);
-      const source = sourceOf(part, reports[part], machine, run ? [run] : []);
+      const source = sourceOf(part, reports[part], machine, isNamed ? [] : [measuredOn]);
       return `\n\n${[...reports[part][field].map(markdown), source].join('\n\n')}\n\n`;
     });
   }
@@ -60,8 +57,8 @@ export async function writeDocs({ reports, machine }, folder = root) {
   }
 }
 
-function runOf({ cpu, cores, node, date, build }, ownNode = node) {
-  return `${cpu}, ${cores} cores, Node ${ownNode}, ${date.slice(0, 10)}, build ${build}`;
+function runOf({ cpu, cores, node, date, build }) {
+  return `${cpu}, ${cores} cores, Node ${node}, ${date.slice(0, 10)}, build ${build}`;
 }
 
 /** Returns the rows of the table in a block, without the header row. */

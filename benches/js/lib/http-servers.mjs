@@ -67,9 +67,9 @@ export class Server {
   #child;
   #port;
 
-  constructor(who, execPath, parameters, script) {
+  constructor(who, parameters, script) {
     this.who = who;
-    this.#child = fork(fileURLToPath(script), [JSON.stringify(parameters)], { execPath });
+    this.#child = fork(fileURLToPath(script), [JSON.stringify(parameters)]);
     this.#child.once('exit', () => this.#ended.abort());
   }
 

@@ -1,6 +1,5 @@
 /** The set-up of the parts that compare `getOrSet` on one Redis with BentoCache. */
 import { installPeers } from '../../../tests/lib/bentocache/install.mjs';
-import { newNodeVersion } from './rounds.mjs';
 import { redisVersion, Server } from './servers.mjs';
 
 /** Starts Redis and calls `measure`. Resolves with its report, with the versions added. */
@@ -12,7 +11,7 @@ export async function onRedis(options, measure) {
     const where = { project, folders, port: redis.respPort, ms: options.quick ? 400 : 800 };
     const report = await measure(where, msgpackr);
     const all = { ...versions, ...report.versions, 'redis-server': await redisVersion() };
-    return { ...report, node: newNodeVersion(), versions: all };
+    return { ...report, versions: all };
   } finally {
     await redis.stop();
   }

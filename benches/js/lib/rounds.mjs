@@ -4,24 +4,10 @@
  * so none is always first. A round runs all cases before the next round begins, so a minute of
  * noise affects only one of a case's ratios.
  */
-import { execFile, execFileSync } from 'node:child_process';
-import { existsSync } from 'node:fs';
-import { fileURLToPath } from 'node:url';
+import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 
 const run = promisify(execFile);
-
-/** The Node 24 that the set-up installs on Linux. */
-export const NODE_24 = fileURLToPath(
-  new URL('../../../node_modules/node-24/bin/node', import.meta.url),
-);
-
-/** Node 24, if it is installed. Most users run it, and some rivals no longer support Node 20. */
-export const NEW_NODE = existsSync(NODE_24) ? NODE_24 : process.execPath;
-
-/** Returns the version of {@link NEW_NODE}. */
-export const newNodeVersion = () =>
-  execFileSync(NEW_NODE, ['--print', 'process.versions.node'], { encoding: 'utf8' }).trim();
 
 /**
  * Returns the cases to run: the ones that `--cells` matches, or else the ones in the documentation.
@@ -74,13 +60,8 @@ async function runCell({ contestants, parameters }, isReversed, measure, environ
 }
 
 /** Runs one case with a script in a new process, and returns the JSON that it prints. */
-export const runNode = (...cell) => runIn(process.execPath, ...cell);
-
-/** Like `runNode`, but in {@link NEW_NODE}. */
-export const runNewNode = (...cell) => runIn(NEW_NODE, ...cell);
-
-async function runIn(node, script, parameters, environment, flags = []) {
-  const { stdout } = await run(node, [...flags, script, JSON.stringify(parameters)], {
+export async function runNode(script, parameters, environment, flags = []) {
+  const { stdout } = await run(process.execPath, [...flags, script, JSON.stringify(parameters)], {
     env: { ...process.env, ...environment },
   });
   return JSON.parse(stdout);

@@ -1,14 +1,14 @@
 /** Compares `getOrSet`, `withCache` and `getOrSetMany` with libraries that do the same job. */
 import { execFileSync, fork } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 
 import { openChromium } from '../lib/chromium.mjs';
 import { versionsOf } from '../lib/machine.mjs';
 import { casesOf, figure, figureOf, printHead, printTable } from '../lib/report.mjs';
-import { chosen, NODE_24, runRounds } from '../lib/rounds.mjs';
+import { chosen, runRounds } from '../lib/rounds.mjs';
 import { median } from '../lib/statistics.mjs';
 import { isRival, JOBS, MANY, OURS, WORKLOADS, workloadsOf } from './load.mjs';
 
@@ -22,21 +22,19 @@ const SLICES = 8;
 /** A contestant stops early when its slices of a workload add up to this many ns per key. */
 const ENOUGH_NS = 200_000;
 
+/** The runtime of the README, the summary and the table of times. */
+const NODE = `Node ${parseInt(process.versions.node)}`;
+
 const script = fileURLToPath(new URL('cell.mjs', import.meta.url));
 
-/** Measures the loading calls in Node 24, in this Node and, for the documents, in Chromium. */
+/** Measures the loading calls in Node and, for the documents, in Chromium. */
 export async function runLoading(options) {
   const { folder, before, rounds } = options;
   printHead('loading', ABOUT);
   const chromium = options.hasBrowser ? await openChromium(folder, before) : undefined;
-  // The README, the summary and the table of times use the first runtime.
-  const nodes = {
-    ...(existsSync(NODE_24) && { 'Node 24': NODE_24 }),
-    [`Node ${parseInt(process.versions.node)}`]: process.execPath,
-  };
   const builds = { [OURS]: folder, ...(before !== undefined && { [BEFORE]: before }) };
   const entryOf = (who, runtime) =>
-    runtime in nodes
+    runtime === NODE
       ? pathToFileURL(path.join(builds[who], 'index.js')).href
       : `/${who === OURS ? 'package' : 'before'}/index.js`;
   const open = ({ runtime, job }, who) => {
@@ -44,11 +42,11 @@ export async function runLoading(options) {
       job,
       ...(who in builds ? { who: OURS, entry: entryOf(who, runtime) } : { who }),
     };
-    return runtime in nodes ? openNode(nodes[runtime], cell) : chromium.open(cell);
+    return runtime === NODE ? openNode(cell) : chromium.open(cell);
   };
   const contestantsOf = (job) => [...new Set([...Object.keys(builds), ...Object.keys(JOBS[job])])];
   const cells = chosen(
-    [...Object.keys(nodes), ...(chromium ? ['Chromium'] : [])].flatMap((runtime) =>
+    [NODE, ...(chromium ? ['Chromium'] : [])].flatMap((runtime) =>
       Object.keys(JOBS).map((job) => ({
         name: `${job}, ${runtime}`,
         parameters: { runtime, job, slices: SLICES * rounds },
@@ -57,18 +55,20 @@ export async function runLoading(options) {
     ),
     options,
   );
-  const large = Object.keys(nodes).map((runtime) => ({
-    name: `100,000 keys, ${runtime}`,
-    parameters: { runtime, count: 100_000 },
-    contestants: Object.keys(builds),
-  }));
+  const large = [
+    {
+      name: `100,000 keys, ${NODE}`,
+      parameters: { runtime: NODE, count: 100_000 },
+      contestants: Object.keys(builds),
+    },
+  ];
   // All contestants of a case run together, when the first one's result is requested.
   const begun = {};
   const measure = async ({ who, ...cell }) =>
     (await (begun[JSON.stringify(cell)] ??= inTurns(cell, contestantsOf(cell.job), open)))[who];
   const peakOf = ({ who, runtime, count }) => {
     const cell = JSON.stringify({ entry: entryOf(who, runtime), count });
-    return JSON.parse(execFileSync(nodes[runtime], [script, cell]));
+    return JSON.parse(execFileSync(process.execPath, [script, cell]));
   };
   try {
     if (cells.length === 0) return {};
@@ -96,8 +96,8 @@ export async function runLoading(options) {
 }
 
 /** Starts a contestant in its own process. `ask(workload)` runs one slice. */
-function openNode(execPath, cell) {
-  const child = fork(script, [JSON.stringify(cell)], { execPath });
+function openNode(cell) {
+  const child = fork(script, [JSON.stringify(cell)]);
   const ended = new AbortController();
   child.once('exit', () => ended.abort());
   const answer = async () => (await once(child, 'message', { signal: ended.signal }))[0];

@@ -3,7 +3,7 @@ import { fileURLToPath } from 'node:url';
 
 import { versionsOf } from '../lib/machine.mjs';
 import { casesOf, figureOf, printHead, printTable } from '../lib/report.mjs';
-import { chosen, runNewNode, runRounds } from '../lib/rounds.mjs';
+import { chosen, runNode, runRounds } from '../lib/rounds.mjs';
 import { PROMISE } from './contestants.mjs';
 
 const CELLS = [
@@ -33,7 +33,7 @@ export async function runPromise(options) {
   const cells = chosen(all, options);
   const script = fileURLToPath(new URL('cell.mjs', import.meta.url));
   const count = options.rounds;
-  const measure = (parameters, environment) => runNewNode(script, parameters, environment);
+  const measure = (parameters, environment) => runNode(script, parameters, environment);
   const results = await runRounds({ ...options, part: 'promise', measure, cells, count });
   printHead('promise', ABOUT);
   const rows = cells.map(({ title }, at) => [

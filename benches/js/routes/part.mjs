@@ -48,7 +48,7 @@ export async function runRoutes(options) {
         who,
         folder: who === EARLIER ? options.before : options.folder,
       };
-      return new Server(who, process.execPath, parameters, script);
+      return new Server(who, parameters, script);
     });
     const results = await measure(own, servers, options);
     cells.push(

@@ -3,7 +3,7 @@ import { fileURLToPath } from 'node:url';
 
 import { onRedis } from '../lib/on-redis.mjs';
 import { casesOf, figure, figureOf, printHead, printTable } from '../lib/report.mjs';
-import { chosen, runNewNode, runRounds } from '../lib/rounds.mjs';
+import { chosen, runNode, runRounds } from '../lib/rounds.mjs';
 
 const script = fileURLToPath(new URL('cell.mjs', import.meta.url));
 
@@ -24,7 +24,7 @@ const casesFor = (all) => [
 async function measureConcurrent(cases, all, where, options) {
   const run = async (mode, some, count) => {
     const cells = [{ name: mode, parameters: { ...where, mode, cases: some }, contestants: all }];
-    const measure = (...cell) => runNewNode(script, ...cell);
+    const measure = (...cell) => runNode(script, ...cell);
     return (await runRounds({ ...options, part: 'shared', measure, cells, count }))[0];
   };
   const [counted] = await run('count', cases, 1);

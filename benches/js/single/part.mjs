@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url';
 
 import { onRedis } from '../lib/on-redis.mjs';
 import { casesOf, figureOf, printHead, printTable, quotient } from '../lib/report.mjs';
-import { chosen, NEW_NODE } from '../lib/rounds.mjs';
+import { chosen } from '../lib/rounds.mjs';
 
 const app = fileURLToPath(new URL('app.mjs', import.meta.url));
 
@@ -50,7 +50,7 @@ export function runSingle(options) {
 
 /** Starts the process of a contestant. `run(slice)` resolves with its answer. */
 async function startApp(who, where) {
-  const child = fork(app, [JSON.stringify({ ...where, who })], { execPath: NEW_NODE });
+  const child = fork(app, [JSON.stringify({ ...where, who })]);
   const ended = once(child, 'exit').then(() => Promise.reject(new Error(`${who} has ended`)));
   const next = async () => (await Promise.race([once(child, 'message'), ended]))[0];
   await next();

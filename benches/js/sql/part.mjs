@@ -13,7 +13,7 @@ const project = path.join(root, 'target/bench/sql');
 /** Keyv 6 and `node:sqlite` need a newer Node than the oldest that the package supports. */
 const NODE = path.join(root, 'node_modules/node-24/bin/node');
 
-const ABOUT = `Microseconds of CPU time of the client's process for a call, in Node 24. Calls are made
+const ABOUT = `Microseconds of CPU time of the client's process for a call. Calls are made
 one at a time, unless a row says otherwise.`;
 const CONTESTANTS = ['Tidecache', 'BentoCache', 'Keyv'];
 const HOUR_MS = 3_600_000;

@@ -19,12 +19,12 @@ const tableOf = (source) => `\n\n| call | ns |\n|---|---|\n| get | $1 |\n\n${sou
 const machine = {
   cpu: 'Z80',
   cores: 2,
-  node: '20',
+  node: '26',
   date: '2026-01-02T03',
   build: 'f0',
   settings: [],
 };
-const RUN = 'Z80, 2 cores, Node 20, 2026-01-02, build f0';
+const RUN = 'Z80, 2 cores, Node 26, 2026-01-02, build f0';
 const report = {
   tables: [{ heads: ['call', 'ns'], rows: [['get', '$1']] }],
   cases: { heads: ['case', 'ns'], rows: [['get, "hot"', 1]] },
@@ -73,17 +73,6 @@ test('a run of one part changes only its table, and names its machine', async (c
 const [summaryPage, detailsPage] = await Promise.all(
   ['benchmarks', 'benchmarks-details'].map((name) => readFile(inRoot(`docs/${name}.md`), 'utf8')),
 );
-
-test('a table names its Node version if the part ran in another one', async (context) => {
-  const b = { ...report, node: '24' };
-  for (const [reports, run] of [
-    [{ a: report, b }, 'Node 24'],
-    [{ b }, RUN.replace('Node 20', 'Node 24')],
-  ]) {
-    const read = await written(context, reports);
-    assert.ok((await read('docs/page.md')).includes(tableOf(`\`--only b\`, ${run}, other 1.0.`)));
-  }
-});
 
 test('the benchmarks are from one build, which each page names once', () => {
   const buildsIn = (page) => page.match(/\bbuild\s[0-9a-f]{12}\b/g);
