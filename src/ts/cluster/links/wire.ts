@@ -62,7 +62,7 @@ export async function readBody(
   }
 }
 
-/** Returns bytes as hexadecimal digits. Node 20 has no `toHex`, and pages no `Buffer`. */
+/** Returns bytes as hexadecimal digits. Supported browsers may lack `toHex`. */
 export function toHex(bytes: Uint8Array): string {
   return Array.from(bytes, (byte) => byte.toString(16).padStart(2, '0')).join('');
 }
@@ -70,7 +70,7 @@ export function toHex(bytes: Uint8Array): string {
 /** Decodes UTF-8. It keeps a leading U+FEFF, which is part of a key like any other character. */
 export const utf8 = /* @__PURE__ */ new TextDecoder('utf-8', { ignoreBOM: true });
 
-/** Decodes Base64, or throws. Node 20 has no `Uint8Array.fromBase64`, and pages no `Buffer`. */
+/** Decodes Base64, or throws. Supported browsers may lack `Uint8Array.fromBase64`. */
 export function fromBase64(text: string): Uint8Array {
   const characters = atob(text);
   const bytes = new Uint8Array(characters.length);

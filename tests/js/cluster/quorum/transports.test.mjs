@@ -84,7 +84,7 @@ test(
   }),
 );
 
-test('findWebSocket prefers the option, then the global, then the package ws', () => {
+test('findWebSocket prefers the option, then the global', () => {
   class Given {}
   assert.equal(findWebSocket(Given), Given);
   const own = globalThis.WebSocket;
@@ -92,10 +92,9 @@ test('findWebSocket prefers the option, then the global, then the package ws', (
     globalThis.WebSocket = class Platform {};
     assert.equal(findWebSocket(), globalThis.WebSocket);
     delete globalThis.WebSocket;
-    assert.equal(findWebSocket().name, 'WebSocket');
-    assert.equal(findWebSocket(), ws.WebSocket);
+    assert.equal(findWebSocket(), undefined);
   } finally {
-    if (own !== undefined) globalThis.WebSocket = own;
+    globalThis.WebSocket = own;
   }
   assert.throws(() => findWebSocket('ws'), { code: 'ERR_CACHE_INVALID_ARGUMENT' });
 });

@@ -28,7 +28,7 @@ export interface NatsServerOptions extends NatsBucketOptions {
   readonly servers: string | readonly string[];
   /**
    * Constructor for connections.
-   * @defaultValue the platform's own, else the one from the package `ws` if it is installed
+   * @defaultValue the platform's own
    */
   readonly WebSocket?: WebSocketConstructor;
   /** Token for the servers. */
