@@ -5,7 +5,7 @@ import assert from 'node:assert/strict';
 import test from 'node:test';
 import { inspect } from 'node:util';
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 import '../../../lib/untracked.mjs';
 import { amount, seeds } from '../../../lib/random.mjs';

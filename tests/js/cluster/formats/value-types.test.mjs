@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 import { Decimal, EXAMPLES, TYPES, User } from '../../../lib/caches/value-types.mjs';
 import { Cluster } from '../../../lib/cluster/in-process.mjs';

@@ -8,7 +8,7 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 import { load } from '../../../lib/package.mjs';
 import { amount, longer } from '../../../lib/random.mjs';

@@ -9,7 +9,7 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 import '../../../lib/untracked.mjs';
 import { load } from '../../../lib/package.mjs';

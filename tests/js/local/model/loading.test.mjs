@@ -6,7 +6,7 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import sinon from 'sinon';
 
 import '../../../lib/untracked.mjs';
