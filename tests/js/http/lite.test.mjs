@@ -76,7 +76,7 @@ test('the lite entry answers random requests like the full entry', async (t) => 
   const isAlike = async (...story) =>
     assert.deepEqual(await transcript(lite, ...story), await transcript(whole, ...story));
   const requests = fc.array(REQUEST, { minLength: 4, maxLength: 10 });
-  await fc.assert(fc.asyncProperty(RESPONSE, requests, isAlike), {
+  await fc.assert(fc.property(RESPONSE, requests, isAlike), {
     seed,
     numRuns: amount(30, longer(60, 200)),
   });

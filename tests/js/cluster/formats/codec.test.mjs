@@ -245,8 +245,8 @@ const anything = fc.anything({
 
 const options = { numRuns: amount(200, 2000), seed: seeds(1)[0] };
 
-test('random values survive encode and decode', () => {
-  fc.assert(
+test('random values survive encode and decode', async () => {
+  await fc.assert(
     fc.property(anything, (value) => {
       fc.pre(value !== undefined && !inspect(value, { depth: Infinity }).includes('Invalid Date'));
       assert.deepEqual(roundTrip(value).value, value);
@@ -255,18 +255,18 @@ test('random values survive encode and decode', () => {
   );
 });
 
-test('any bytes with any flags give a value or the typed error', () => {
+test('any bytes with any flags give a value or the typed error', async () => {
   const flags = fc.oneof(fc.integer({ min: 0, max: 30 }), fc.constant(255));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 200 }), flags, (bytes, flags) => reads(bytes, flags)),
     options,
   );
 });
 
-test('a value of which bytes were changed gives a value or the typed error', () => {
+test('a value of which bytes were changed gives a value or the typed error', async () => {
   const changes = fc.array(fc.tuple(fc.nat(), fc.nat(255)), { minLength: 1, maxLength: 4 });
   const written = '[]{}",:-0123456789eE'.split('').map((char) => char.charCodeAt(0));
-  fc.assert(
+  await fc.assert(
     fc.property(anything, changes, fc.boolean(), (value, edits, isJson) => {
       if (value === undefined) return;
       const { bytes, flags } = encode(KEY, value, undefined);

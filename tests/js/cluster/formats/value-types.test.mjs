@@ -50,7 +50,7 @@ test('typed values have the bytes of the examples', () => {
   }
 });
 
-test('values without such a type keep their bytes, and so does a whole Buffer', () => {
+test('values without such a type keep their bytes, and so does a whole Buffer', async () => {
   const kinds = { withBigInt: true, withDate: true, withMap: true, withSet: true };
   const values = fc.anything({ ...kinds, withTypedArray: true, withSparseArray: true });
   const outcome = (value, types) => {
@@ -62,7 +62,7 @@ test('values without such a type keep their bytes, and so does a whole Buffer', 
   };
   const keepsBytes = (value) => assert.deepEqual(outcome(value, TYPES), outcome(value));
   for (const seed of seeds(1)) {
-    fc.assert(fc.property(values, keepsBytes), { seed, numRuns: amount(100, 500) });
+    await fc.assert(fc.property(values, keepsBytes), { seed, numRuns: amount(100, 500) });
   }
   [Buffer.from('abc'), new ArrayBuffer(2), 'text', '\ud800', [1n << 40_000n]].forEach(keepsBytes);
 });

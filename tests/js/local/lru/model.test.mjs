@@ -121,10 +121,10 @@ function run(options, script) {
 }
 
 /** Checks `runs` random scripts, and asserts that enough entries left the cache. */
-function check(runs, options, setOptions) {
+async function check(runs, options, setOptions) {
   let left = 0;
   const scripts = fc.array(operations(setOptions), { minLength: 30, maxLength: 120, size: 'max' });
-  fc.assert(
+  await fc.assert(
     fc.property(options, scripts, (chosen, script) => void (left += run(chosen, script))),
     { numRuns: runs, includeErrorInReport: true, ...SEEDED },
   );

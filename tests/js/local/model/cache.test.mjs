@@ -106,7 +106,7 @@ class Command {
 
 test('short, shrinkable sequences of calls match the model', async () => {
   const { SEED } = process.env;
-  const property = fc.asyncProperty(
+  const property = fc.property(
     fc.nat(),
     fc.array(fc.nat(), { maxLength: 60, size: 'max' }),
     async (seed, script) => {

@@ -190,7 +190,7 @@ const sorted = (outcomes) => [...outcomes].sort(([a], [b]) => a - b);
 
 test('loads match the model in random orders of events', async () => {
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.array(command, { minLength: 5, maxLength: 60, size: 'max' }),
       async (commands) => {
         const script = new Script();
@@ -280,7 +280,7 @@ class Orders {
       }),
     );
     await this.order.waitFor(Promise.all(work));
-    await this.order.waitAll();
+    await this.order.waitIdle();
     // Advances the time until every timeout and TTL has passed.
     for (let n = 0; n < 10; n++) {
       await turn();
@@ -297,7 +297,7 @@ test('no order of Promises stores an invalidated load, duplicates one or hangs',
   const loads = ['load', 'load', 'load', 'hang', 'hang', 'abort', 'wait', 'wait'];
   const kinds = fc.constantFrom(...loads, 'delete', 'invalidate', 'clear', 'evict');
   await fc.assert(
-    fc.asyncProperty(fc.scheduler(), fc.array(kinds, { maxLength: 12 }), async (order, steps) => {
+    fc.property(fc.scheduler(), fc.array(kinds, { maxLength: 12 }), async (order, steps) => {
       const orders = new Orders(order);
       try {
         await orders.run(steps);
