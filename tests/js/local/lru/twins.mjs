@@ -101,10 +101,6 @@ export class Twins {
 
   /** Calls a method on both caches, and compares the outcomes. */
   apply(name, ...words) {
-    // Before 11.6.6, `info` of lru-cache omits a TTL that started at time 0.
-    const { keyMap, starts, ttls } = Original.unsafeExposeInternals(this.theirs);
-    const at = keyMap.get(words[0]);
-    if (name === 'info' && ttls?.[at] && starts[at] === 0) return;
     const came = [this.ours, this.theirs].map((cache) => {
       // lru-cache mutates the options, so each cache gets a copy.
       const [first, ...rest] = words;
