@@ -17,15 +17,18 @@ export async function startWorkers(file) {
     platform: 'neutral',
     write: false,
   });
-  const miniflare = new Miniflare({
-    cf: false,
-    workers: NAMES.map((name) => ({
+  const modules = { 'worker.js': { type: 'esm', contents: outputFiles[0].text } };
+  const [owner] = NAMES;
+  const workers = NAMES.map((name) => ({
+    config: {
       name,
-      compatibilityDate: '2026-07-01',
-      modules: [{ type: 'ESModule', path: 'worker.js', contents: outputFiles[0].text }],
-      durableObjects: { CACHE: { className: 'CacheRows', scriptName: NAMES[0], useSQLite: true } },
-    })),
-  });
+      compatibilityDate: '2026-12-01',
+      manifest: { mainModule: 'worker.js', modules },
+      env: { CACHE: { type: 'durable-object', worker: owner, exportName: 'CacheRows' } },
+      exports: name === owner ? { CacheRows: { type: 'durable-object', storage: 'sqlite' } } : {},
+    },
+  }));
+  const miniflare = new Miniflare({ cf: false, workers });
   const isolates = await Promise.all(NAMES.map((name) => miniflare.getWorker(name)));
   return {
     fetch: (isolate, path, init) => isolates[isolate].fetch(`http://localhost${path}`, init),

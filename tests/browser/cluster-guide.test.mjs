@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { copyFile, readFile } from 'node:fs/promises';
+import { readFile } from 'node:fs/promises';
 import path from 'node:path';
 import { after, test } from 'node:test';
 import { pathToFileURL } from 'node:url';
@@ -137,28 +137,30 @@ for (const [runtime, { program }, flags] of [
 }
 
 test('three Durable Objects are a cluster', async (t) => {
-  const scriptPath = path.join(project, 'worker.js');
-  await esbuild.build({
+  const { outputFiles } = await esbuild.build({
     bundle: true,
     conditions: ['workerd'],
     external: ['*.wasm'],
     format: 'esm',
-    outfile: scriptPath,
     stdin: { contents: example('Durable Objects'), resolveDir: project },
+    write: false,
   });
+  const modules = { 'worker.js': { type: 'esm', contents: outputFiles[0].text } };
   for (const name of ['client.wasm', 'node.wasm']) {
-    await copyFile(path.join(project, 'node_modules/tidecache', name), path.join(project, name));
+    const contents = await readFile(path.join(project, 'node_modules/tidecache', name));
+    modules[name] = { type: 'wasm', contents };
   }
-  const miniflare = new Miniflare({
-    bindings: { CACHE_TOKEN: token },
-    cf: false,
+  const config = {
+    name: 'nodes',
     compatibilityDate: TODAY,
-    durableObjects: { NODES: 'Node' },
-    modules: true,
-    modulesRoot: project,
-    modulesRules: [{ type: 'CompiledWasm', include: ['**/*.wasm'] }],
-    scriptPath,
-  });
+    manifest: { mainModule: 'worker.js', modules },
+    env: {
+      CACHE_TOKEN: { type: 'text', value: token },
+      NODES: { type: 'durable-object', worker: 'nodes', exportName: 'Node' },
+    },
+    exports: { Node: { type: 'durable-object', storage: 'sqlite' } },
+  };
+  const miniflare = new Miniflare({ cf: false, workers: [{ config }] });
   t.after(() => miniflare.dispose());
   const { host } = await miniflare.ready;
   await roundTrip(t, [`${host}/a`, `${host}/b`, `${host}/c`]);

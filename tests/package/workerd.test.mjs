@@ -1,6 +1,6 @@
 /** The packed package in workerd: unbundled, bundled, and in Cloudflare's miniflare. */
 import assert from 'node:assert/strict';
-import { copyFile } from 'node:fs/promises';
+import { copyFile, readFile } from 'node:fs/promises';
 import path from 'node:path';
 import test from 'node:test';
 
@@ -142,15 +142,13 @@ test('a load in workerd outlasts the requests that have left it, without a warni
 const cloudflare = versionOf('miniflare');
 row({ runtime: 'miniflare', version: cloudflare, by: '`import`, bundled by esbuild' }, async () => {
   const folder = await bundled();
-  const miniflare = new Miniflare({
-    cf: false,
-    compatibilityDate: TODAY,
-    modules: true,
-    modulesRoot: folder,
-    // wrangler sets this rule by default.
-    modulesRules: [{ type: 'CompiledWasm', include: ['**/*.wasm'] }],
-    scriptPath: path.join(folder, 'app.js'),
-  });
+  const modules = {
+    'app.js': { type: 'esm', contents: await readFile(path.join(folder, 'app.js'), 'utf8') },
+    'core.wasm': { type: 'wasm', contents: await readFile(path.join(folder, 'core.wasm')) },
+  };
+  const manifest = { mainModule: 'app.js', modules };
+  const config = { name: 'app', compatibilityDate: TODAY, manifest };
+  const miniflare = new Miniflare({ cf: false, workers: [{ config }] });
   try {
     const answer = await miniflare.dispatchFetch('http://localhost/');
     assert.deepEqual(await answer.json(), EXPECTED);
