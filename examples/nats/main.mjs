@@ -11,9 +11,7 @@
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
 
-import { WebSocket } from 'ws';
-
-// These need `@nats-io/nats-core`, and `ws` on Node before 22.
+// These need `@nats-io/nats-core`.
 import { DistributedCache } from 'tidecache/cluster';
 import { natsEngine } from 'tidecache/nats';
 import { redisEngine } from 'tidecache/redis';
@@ -61,7 +59,7 @@ async function shareThrough(cache) {
     'Who brings no client of NATS goes through a gateway',
     `${gateway.command}\nredisEngine({ url: '${gateway.url}' })`,
   );
-  const engine = redisEngine({ url: gateway.url, WebSocket });
+  const engine = redisEngine({ url: gateway.url });
   const outside = new DistributedCache({ engine, timeout: '1m' });
   try {
     say('outside gets ada', shown(await outside.get('ada')));
@@ -112,7 +110,6 @@ async function main(args) {
     servers: cluster.urls,
     bucket: BUCKET,
     replicas: 3,
-    WebSocket,
     client,
   });
   // The long timeout lets calls wait for a new leader, even on a busy machine.

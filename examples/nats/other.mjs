@@ -1,5 +1,4 @@
 /** A second process on the same cache. It runs the calls that its parent sends, and replies. */
-import { WebSocket } from 'ws';
 
 import { DistributedCache } from 'tidecache/cluster';
 import { natsEngine } from 'tidecache/nats';
@@ -7,7 +6,7 @@ import { natsEngine } from 'tidecache/nats';
 import { repeated } from './repeated.mjs';
 
 const [servers, bucket] = process.argv.slice(2);
-const engine = natsEngine({ servers: servers.split(','), bucket, WebSocket });
+const engine = natsEngine({ servers: servers.split(','), bucket });
 const cache = new DistributedCache({ engine, timeout: '1m' });
 
 process.on('message', async ([method, ...args]) => {

@@ -5,10 +5,9 @@ import path from 'node:path';
 
 import { DistributedCache } from 'tidecache/cluster';
 import { analyticsCookies, routeCache } from 'tidecache/express';
-import { WebSocket } from 'ws';
 
 const [node, database] = process.argv.slice(2);
-const cache = new DistributedCache({ nodes: [node], WebSocket, timeout: '1m' });
+const cache = new DistributedCache({ nodes: [node], timeout: '1m' });
 const rows = cache.namespace('rows');
 await cache.connect();
 

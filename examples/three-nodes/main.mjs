@@ -8,7 +8,6 @@
  */
 import { setTimeout as pause } from 'node:timers/promises';
 
-// For WebSockets, Node before 22 needs the package `ws`.
 import { CacheQuorumError, DistributedCache } from 'tidecache/cluster';
 
 import { reservePorts } from './ports.mjs';
