@@ -6,6 +6,7 @@
  * change what running tests load.
  */
 import {
+  cpSync,
   existsSync,
   mkdirSync,
   mkdtempSync,
@@ -15,11 +16,9 @@ import {
   writeFileSync,
 } from 'node:fs';
 import path from 'node:path';
-import { fileURLToPath, pathToFileURL } from 'node:url';
+import { pathToFileURL } from 'node:url';
 
-import { copyFiles } from './files.mjs';
-
-const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '../..');
+const root = path.resolve(import.meta.dirname, '../..');
 const built = path.join(root, 'pkg');
 
 /**
@@ -58,7 +57,7 @@ function install() {
   }
   mkdirSync(path.dirname(folder), { recursive: true });
   const draft = mkdtempSync(`${folder}-`);
-  copyFiles(built, path.join(draft, 'node_modules/tidecache'));
+  cpSync(built, path.join(draft, 'node_modules/tidecache'), { recursive: true });
   const entries = ['', '/slim', '/cluster', '/http', '/http/slim', '/bytes', '/lru', '/metrics'];
   for (const entry of [...entries, '/persist', '/channel', '/nats', '/redis-node', '/http/lite']) {
     const name = `tidecache${entry}`;

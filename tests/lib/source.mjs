@@ -1,11 +1,10 @@
 /** Imports internal modules of src/ts, for the few tests that need them in isolation. */
 import { readFile } from 'node:fs/promises';
 import path from 'node:path';
-import { fileURLToPath } from 'node:url';
 
 import { build } from 'esbuild';
 
-const folder = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '../../src/ts');
+const folder = path.resolve(import.meta.dirname, '../../src/ts');
 
 /** Imports a file of src/ts, bundled; `names` are exported too. `options` are esbuild's. */
 export function loadSource(file, names = [], options = {}) {

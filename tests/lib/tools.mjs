@@ -22,12 +22,7 @@ export const REASONS = ['evicted', 'expired', 'deleted', 'replaced', 'cleared', 
 
 /** Returns a promise with its `resolve` and `reject`. */
 export function deferred() {
-  let resolve;
-  let reject;
-  const promise = new Promise((...settlers) => {
-    [resolve, reject] = settlers;
-  });
-  return { promise, resolve, reject };
+  return Promise.withResolvers();
 }
 
 const { setImmediate } = globalThis;

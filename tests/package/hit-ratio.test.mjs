@@ -6,11 +6,10 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import test, { after } from 'node:test';
-import { fileURLToPath } from 'node:url';
 
 import { longer } from '../lib/random.mjs';
 
-const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '../..');
+const root = path.resolve(import.meta.dirname, '../..');
 const POLICIES = ['fifo', 'lru', 'lfu', 'sieve', 's3-fifo', 'w-tinylfu', 'adaptive'];
 
 /** The path of the replay binary. It is built here unless `TIDECACHE_HIT_RATIO` names one. */

@@ -1,9 +1,7 @@
 /** Helpers for the files that `persist: file(path)` writes. */
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { cpSync, mkdirSync, mkdtempSync, readFileSync, readdirSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
-
-import { copyFiles } from '../files.mjs';
 
 const parent = fileURLToPath(new URL('../../../target/tmp', import.meta.url));
 mkdirSync(parent, { recursive: true });
@@ -24,7 +22,7 @@ export const listOf = (name) => `${name}.tidecache-replaced`;
  */
 export function copyOf(name) {
   const copy = newFile();
-  copyFiles(path.dirname(name), path.dirname(copy));
+  cpSync(path.dirname(name), path.dirname(copy), { recursive: true });
   return copy;
 }
 

@@ -1,11 +1,10 @@
 /** The clients that run in Node. `table.test.mjs` describes the interface of a client. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync } from 'node:fs';
+import { cpSync, mkdtempSync } from 'node:fs';
 import path from 'node:path';
 import { pathToFileURL } from 'node:url';
 
-import { copyFiles } from '../../lib/files.mjs';
 import { inRoot, write } from '../../lib/projects/project.mjs';
 import { until } from '../../lib/wait.mjs';
 import { bundle } from './bundle.mjs';
@@ -52,7 +51,7 @@ export function cachedFetch(strategy) {
 /** Plain `fetch` through `examples/proxy`. */
 export async function exampleProxy(t, { project, relay }) {
   const folder = path.join(project, 'proxy');
-  copyFiles(inRoot('examples/proxy'), folder);
+  cpSync(inRoot('examples/proxy'), folder, { recursive: true });
   const args = [path.join(folder, 'proxy.mjs'), '--origin', relay.url, '--listen', '0'];
   const child = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'inherit'] });
   const ended = once(child, 'exit');

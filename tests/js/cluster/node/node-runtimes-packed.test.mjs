@@ -4,7 +4,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import path from 'node:path';
 import test from 'node:test';
-import { fileURLToPath, pathToFileURL } from 'node:url';
+import { pathToFileURL } from 'node:url';
 
 import {
   Client,
@@ -16,7 +16,7 @@ import { commands, Push, Refused } from '../../../lib/cluster/resp.mjs';
 import { packageFile } from '../../../lib/package.mjs';
 import { until } from '../../../lib/wait.mjs';
 
-const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '../../../..');
+const root = path.resolve(import.meta.dirname, '../../../..');
 const bin = (name) => path.join(root, 'node_modules/.bin', name);
 const listener = path.join(root, 'tests/js/children/cluster-listener.mjs');
 const deno = ['run', '--no-prompt', '--no-lock', '--allow-net', '--allow-read', '--allow-env'];
