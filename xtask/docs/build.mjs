@@ -12,7 +12,6 @@
  */
 import { cp, mkdir, rm, writeFile } from 'node:fs/promises';
 import path from 'node:path';
-import { fileURLToPath } from 'node:url';
 
 import { brokenLinks } from './links.mjs';
 import { firstExample, writePages } from './pages.mjs';
@@ -52,7 +51,7 @@ export async function build(features = 'client') {
   return { checked, count };
 }
 
-if (process.argv[1] === fileURLToPath(import.meta.url)) {
+if (import.meta.main) {
   writeReference();
   const { checked, count } = await build();
   console.log(`target/docs: ${count} files, ${checked} links and none of them broken`);

@@ -1,10 +1,9 @@
 /** Finds and runs the programs that make the site. */
 import { execFile } from 'node:child_process';
 import path from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 
-const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '../..');
+const root = path.resolve(import.meta.dirname, '../..');
 export const inRoot = (...parts) => path.join(root, ...parts);
 
 const execute = promisify(execFile);

@@ -6,9 +6,8 @@
  */
 import { readFile, writeFile } from 'node:fs/promises';
 import path from 'node:path';
-import { fileURLToPath } from 'node:url';
 
-const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '../..');
+const root = path.resolve(import.meta.dirname, '../..');
 const read = (name) => readFile(path.join(root, name), 'utf8');
 
 /** The programs and libraries that a build needs; xtask/npm/package.json has their versions. */
@@ -65,6 +64,6 @@ export async function rootManifest() {
 
 const write = (manifest) => `${JSON.stringify(manifest, undefined, 2)}\n`;
 
-if (process.argv[1] === fileURLToPath(import.meta.url)) {
+if (import.meta.main) {
   await writeFile(path.join(root, 'package.json'), await rootManifest());
 }

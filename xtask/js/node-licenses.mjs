@@ -2,9 +2,8 @@
 import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
-import { fileURLToPath } from 'node:url';
 
-const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '../..');
+const root = path.resolve(import.meta.dirname, '../..');
 
 /** Also matches in subfolders, where crates keep the licenses of vendored code. */
 const LICENSE_FILE = /(^|\/)(licen[sc]e|copying|copyright|notice)(?![^/]*\.rs$)[^/]*$/i;

@@ -10,13 +10,12 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { gzipSync } from 'node:zlib';
 
 import { readVersion } from './manifest.mjs';
 import { thirdPartyLicenses } from './node-licenses.mjs';
 
-const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '../..');
+const root = path.resolve(import.meta.dirname, '../..');
 const inRoot = (...parts) => path.join(root, ...parts);
 const version = await readVersion();
 
@@ -109,7 +108,7 @@ export function packLauncher(folder) {
     keywords: ['cache', 'server', 'cluster', 'redis', 'tidecache'],
     type: 'commonjs',
     bin: { [LAUNCHER]: 'launcher.cjs' },
-    engines: { node: '>=20' },
+    engines: { node: '>=26' },
     optionalDependencies: Object.fromEntries(PACKAGES.slice(0, -1).map((name) => [name, version])),
   };
   const own = ['tidecache-node/launcher.cjs', 'tidecache-node/README.md'];
@@ -213,7 +212,7 @@ function main(names) {
   }
 }
 
-if (process.argv[1] === fileURLToPath(import.meta.url)) {
+if (import.meta.main) {
   try {
     main(process.argv.slice(2));
   } catch (error) {

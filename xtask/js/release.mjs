@@ -12,11 +12,10 @@ import { execFileSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { readFile, rm, writeFile } from 'node:fs/promises';
 import path from 'node:path';
-import { fileURLToPath } from 'node:url';
 
 import { FOLDER, PACKAGES } from './node-packages.mjs';
 
-const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '../..');
+const root = path.resolve(import.meta.dirname, '../..');
 const inRoot = (...parts) => path.join(root, ...parts);
 const read = (name) => readFile(inRoot(name), 'utf8');
 const TARBALL = 'target/package/tidecache.tgz';

@@ -8,12 +8,11 @@ import { createHash } from 'node:crypto';
 import { readdirSync, readFileSync } from 'node:fs';
 import { cp, rm } from 'node:fs/promises';
 import path from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { gzipSync } from 'node:zlib';
 
 import { build } from 'vite';
 
-const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '../..');
+const root = path.resolve(import.meta.dirname, '../..');
 const inRoot = (name) => path.join(root, name);
 const dist = inRoot('www/dist');
 
@@ -25,7 +24,6 @@ async function install() {
 }
 
 async function copyPackage(folder, filter) {
-  // On Windows, `rmSync` and `cpSync` of some versions of Node fail on paths beyond ASCII.
   await rm(folder, { recursive: true, force: true });
   await cp(inRoot('pkg'), folder, { recursive: true, filter });
 }
@@ -124,4 +122,4 @@ async function main() {
   );
 }
 
-if (process.argv[1] === fileURLToPath(import.meta.url)) await main();
+if (import.meta.main) await main();

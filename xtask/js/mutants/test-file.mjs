@@ -24,7 +24,7 @@ process.on('exit', () => children.forEach(end));
  */
 export async function observe(root, file) {
   const { start, tests, failures } = await run(root, file, { on: [], limitOf: () => FIRST_LIMIT });
-  // Node 20 selects tests by their own names, so those of one name in several suites count as one.
+  // Tests are selected by their own names, so those of one name in several suites count as one.
   const byName = new Map();
   for (const { name, cpu, idle, reached } of tests) {
     if (failures.includes(name)) continue;
@@ -94,7 +94,7 @@ async function run(root, file, { on, names, limitOf }) {
 }
 
 function start(root, file, log, on, names = []) {
-  const patterns = names.map((name) => `--test-name-pattern=^${escaped(name)}$`);
+  const patterns = names.map((name) => `--test-name-pattern=^${RegExp.escape(name)}$`);
   // Optimising the HTTP parser of `fetch` would double the cost of a short run.
   return spawn(process.execPath, ['--liftoff-only', '--test-reporter=tap', ...patterns, file], {
     cwd: root,
@@ -111,10 +111,6 @@ function start(root, file, log, on, names = []) {
     stdio: ['ignore', 'pipe', 'ignore'],
     detached: true,
   });
-}
-
-function escaped(name) {
-  return name.replace(/[^\w ]/g, (sign) => `\\u${sign.charCodeAt(0).toString(16).padStart(4, 0)}`);
 }
 
 /** Kills a process and its process group. */
