@@ -1,4 +1,4 @@
-/** Runs a file of tests in another process, for another version of Node or for a single backend. */
+/** Runs a file of tests in another process, for a single backend. */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';

@@ -202,7 +202,7 @@ test('the error of a locked-out cluster client names too many wrong tokens', () 
     // A lockout lasts ten seconds at most, so it is renewed before each read.
     const lockOut = () => native.connect().say(`${guesses}QUIT\r\n`).closed;
     for (const url of [native.ws, native.ws.replace('ws:', 'http:')]) {
-      // The built-in WebSocket of Node 22 and later hides the status.
+      // Node's built-in WebSocket hides the status.
       const options = { nodes: [url], token: 'all-s3cret', WebSocket };
       await untilReadFails(options, /too many wrong tokens came from its address/, lockOut);
     }

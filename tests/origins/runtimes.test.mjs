@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import test from 'node:test';
 
 import { lastJson, makeProject, run, write } from '../lib/projects/project.mjs';
-import { BUN, DENO, NODES } from '../lib/projects/runtimes.mjs';
+import { BUN, DENO, NODE } from '../lib/projects/runtimes.mjs';
 import { askWorkerd } from '../lib/projects/workerd.mjs';
 import { startOrigin } from '../lib/servers/origin.mjs';
 import { need } from './lib/origins.mjs';
@@ -52,13 +52,11 @@ function assertOneDownload(answers, exchanges) {
   return [...new Set(exchanges.slice(1).map(({ headers }) => headers['cache-control']))];
 }
 
-for (const node of NODES) {
-  test(`ten polls are one download in Node ${node.version}, with max-age=0`, async (t) => {
-    const { url, take } = await startExpress(t);
-    const answers = await pollIn(node, [], url);
-    assert.deepEqual(assertOneDownload(answers, take()), ['max-age=0']);
-  });
-}
+test(`ten polls are one download in Node ${NODE.version}, with max-age=0`, async (t) => {
+  const { url, take } = await startExpress(t);
+  const answers = await pollIn(NODE, [], url);
+  assert.deepEqual(assertOneDownload(answers, take()), ['max-age=0']);
+});
 
 const deno = ['run', '--no-prompt', '--no-lock', '--no-remote', '--node-modules-dir=manual'];
 

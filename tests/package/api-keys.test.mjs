@@ -5,7 +5,7 @@ import assert from 'node:assert/strict';
 import test from 'node:test';
 
 import { lastJson, makeProject, run } from '../lib/projects/project.mjs';
-import { BUN, DENO, NODES } from '../lib/projects/runtimes.mjs';
+import { BUN, DENO, NODE } from '../lib/projects/runtimes.mjs';
 import { askWorkerd } from '../lib/projects/workerd.mjs';
 
 const ANSWERS = `
@@ -35,7 +35,7 @@ const project = await makeProject('api-keys', {
 const deno = ['run', '--no-prompt', '--no-lock', '--no-remote', '--node-modules-dir=manual'];
 
 for (const [name, { program }, args] of [
-  ...NODES.map((node) => [`Node ${node.version}`, node, ['app.mjs']]),
+  ['Node', NODE, ['app.mjs']],
   ['Bun', BUN, ['run', 'app.mjs']],
   ['Deno', DENO, [...deno, 'app.mjs']],
   ['a worker of Deno', DENO, [...deno, '--allow-read=.', 'parent.mjs']],

@@ -9,7 +9,7 @@ import { BUNDLERS } from '../lib/projects/bundlers.mjs';
 import { EXPECTED } from '../lib/projects/contract.mjs';
 import { matrix } from '../lib/projects/matrix.mjs';
 import { lastJson, makeProject, run } from '../lib/projects/project.mjs';
-import { BUN, NODES } from '../lib/projects/runtimes.mjs';
+import { BUN, NODE } from '../lib/projects/runtimes.mjs';
 import { BOTH_WAYS, commonScript, moduleScript, ONE } from '../lib/projects/scripts.mjs';
 
 const project = await makeProject('bundlers', {
@@ -29,7 +29,7 @@ async function runAlone(bundle) {
   try {
     const file = path.join(folder, path.basename(bundle));
     await copyFile(bundle, file);
-    return lastJson(await run(NODES[0].program, [file], { cwd: folder }));
+    return lastJson(await run(NODE.program, [file], { cwd: folder }));
   } finally {
     await rm(folder, { recursive: true });
   }

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
 import { lastJson, makeProject, run } from '../lib/projects/project.mjs';
-import { BUN, DENO, NODES, WORKERD } from '../lib/projects/runtimes.mjs';
+import { BUN, DENO, NODE, WORKERD } from '../lib/projects/runtimes.mjs';
 import { askWorkerd } from '../lib/projects/workerd.mjs';
 
 /** Must be self-contained, because its source text is run in each runtime. */
@@ -36,7 +36,7 @@ const project = await makeProject('bytes', {
 
 const deno = ['run', '--no-prompt', '--no-lock', '--no-remote', '--node-modules-dir=manual'];
 const TOOLS = [
-  ...NODES.map((node) => ({ runtime: `Node ${node.version}`, ...node, args: [], before: [] })),
+  { runtime: 'Node', ...NODE, args: [], before: [] },
   { runtime: 'Deno', ...DENO, args: deno, before: ['--allow-read'] },
   { runtime: 'Bun', ...BUN, args: ['run'], before: [] },
 ];

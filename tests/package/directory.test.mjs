@@ -5,7 +5,7 @@ import path from 'node:path';
 import test from 'node:test';
 
 import { lastJson, makeProject, run } from '../lib/projects/project.mjs';
-import { BUN, DENO, NODES } from '../lib/projects/runtimes.mjs';
+import { BUN, DENO, NODE } from '../lib/projects/runtimes.mjs';
 
 const project = await makeProject('directory', {
   'app.mjs': `
@@ -44,7 +44,7 @@ async function runApp(program, args, env) {
 }
 
 for (const [name, { program }, args] of [
-  ...NODES.map((node) => [`Node ${node.version}`, node, []]),
+  ['Node', NODE, []],
   ['Bun', BUN, ['run']],
 ]) {
   test(`a directory has one owner at a time in ${name}`, async () => {

@@ -6,8 +6,6 @@ import path from 'node:path';
 import { test } from 'node:test';
 
 import { inRoot, run, unpack, write } from '../lib/projects/project.mjs';
-import { NODES } from '../lib/projects/runtimes.mjs';
-import { longer } from '../lib/random.mjs';
 
 const EXAMPLE = 'examples/three-nodes';
 
@@ -34,7 +32,7 @@ const STORY = [
 ];
 
 /** Runs the example in a project outside the repository, with only tidecache and `packages`. */
-async function play(program, packages) {
+async function play(packages) {
   const project = await mkdtemp(path.join(tmpdir(), 'three-nodes-'));
   try {
     await unpack(path.join(project, 'node_modules/tidecache'));
@@ -47,7 +45,7 @@ async function play(program, packages) {
       files[name] = await readFile(inRoot(EXAMPLE, name), 'utf8');
     }
     await write(project, files);
-    return await run(program, ['main.mjs'], { cwd: project });
+    return await run(process.execPath, ['main.mjs'], { cwd: project });
   } finally {
     await rm(project, { recursive: true, force: true });
   }
@@ -64,16 +62,14 @@ function checkStory(text) {
   }
 }
 
-for (const { version, program } of longer([NODES.at(-1)], NODES)) {
-  test(`the example survives a killed node in Node ${version}, with ws`, async () => {
-    const text = await play(program, ['ws']);
-    assert.match(text, /node a listens +ws:/);
-    checkStory(text);
-  });
-}
+test('the example survives a killed node, with ws', async () => {
+  const text = await play(['ws']);
+  assert.match(text, /node a listens +ws:/);
+  checkStory(text);
+});
 
-test(`the example also runs in Node ${NODES[0].version} over HTTP, without ws`, async () => {
-  const text = await play(NODES[0].program, []);
+test('the example also runs over HTTP, without ws', async () => {
+  const text = await play([]);
   assert.match(text, /node a listens +http:/);
   checkStory(text);
 });

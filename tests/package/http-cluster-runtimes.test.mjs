@@ -5,7 +5,7 @@ import { describe } from 'node:test';
 import { BUNDLERS } from '../lib/projects/bundlers.mjs';
 import { matrix } from '../lib/projects/matrix.mjs';
 import { lastJson, makeProject, run } from '../lib/projects/project.mjs';
-import { BUN, DENO, NODES, WORKERD } from '../lib/projects/runtimes.mjs';
+import { BUN, DENO, NODE, WORKERD } from '../lib/projects/runtimes.mjs';
 import { askWorkerd } from '../lib/projects/workerd.mjs';
 import { CLUSTER_EXPECTED, CLUSTER_SCRIPTS } from './lib/cluster-contract.mjs';
 import { HTTP_EXPECTED, HTTP_SCRIPTS } from './lib/http-contract.mjs';
@@ -30,7 +30,7 @@ const FACES = [
 const deno = ['run', '--no-prompt', '--no-lock', '--no-remote', '--node-modules-dir=manual'];
 const WAYS = { '`import`': 'app.mjs', '`require`': 'app.cjs' };
 const TOOLS = [
-  ...NODES.map((node) => ({ runtime: 'Node', ...node, args: [], before: [] })),
+  { runtime: 'Node', ...NODE, args: [], before: [] },
   { runtime: 'Deno', ...DENO, args: deno, before: ['--allow-read'] },
   { runtime: 'Bun', ...BUN, args: ['run'], before: [] },
 ];
@@ -45,7 +45,7 @@ for (const { face, scripts, expected, modules, bundler } of FACES) {
     const row = matrix(face);
     for (const { runtime, program, version, args, before } of TOOLS) {
       for (const [by, file] of Object.entries(WAYS)) {
-        const isRepeat = file === 'app.cjs' && program !== NODES[0].program;
+        const isRepeat = file === 'app.cjs' && runtime !== 'Node';
         row({ runtime, version, by, isRepeat }, async () => {
           const permissions = file === 'app.cjs' ? before : [];
           const printed = await run(program, [...args, ...permissions, file], { cwd: project });
@@ -71,7 +71,7 @@ for (const { face, scripts, expected, modules, bundler } of FACES) {
       row({ runtime, version, by: '`import`, bundled to a module', isRepeat }, async () => {
         const options = { entry: 'app.mjs', to: runtime, target: 'node', format: 'esm' };
         const file = await bundle({ project, ...options });
-        assert.deepEqual(lastJson(await run(NODES[0].program, [file])), expected);
+        assert.deepEqual(lastJson(await run(NODE.program, [file])), expected);
       });
     }
   });

@@ -1,10 +1,10 @@
-/** The packed package in each Node release line, with each way of loading it. */
+/** The packed package in Node, with each way of loading it. */
 import assert from 'node:assert/strict';
 
 import { EXPECTED } from '../lib/projects/contract.mjs';
 import { matrix } from '../lib/projects/matrix.mjs';
 import { lastJson, makeProject, run } from '../lib/projects/project.mjs';
-import { NODES } from '../lib/projects/runtimes.mjs';
+import { NODE } from '../lib/projects/runtimes.mjs';
 import { BOTH_WAYS, commonScript, moduleScript, ONE } from '../lib/projects/scripts.mjs';
 
 /** With the slim entry, the application has to locate and read the WebAssembly file itself. */
@@ -47,26 +47,15 @@ const WAYS = [
   },
 ];
 
-/** Makes a newer Node act like those before 20.19 and 22.12, which cannot `require` ES modules. */
-const OLDER = '--no-experimental-require-module';
-
+const { program, version } = NODE;
 const row = matrix('node');
-for (const { program, version } of NODES) {
-  for (const { by, args } of WAYS) {
-    row({ runtime: 'Node', version, by }, async () => {
-      const printed = await run(program, args, { cwd: project });
-      assert.deepEqual(lastJson(printed), EXPECTED);
-    });
-  }
-  row({ runtime: 'Node', version, by: '`import` and `require` in one process' }, async () => {
-    const printed = await run(program, ['both.mjs'], { cwd: project });
-    assert.deepEqual(lastJson(printed), ONE);
+for (const { by, args } of WAYS) {
+  row({ runtime: 'Node', version, by }, async () => {
+    const printed = await run(program, args, { cwd: project });
+    assert.deepEqual(lastJson(printed), EXPECTED);
   });
-  row(
-    { runtime: 'Node', version, by: '`import` and `require`, as older Node has them' },
-    async () => {
-      const printed = await run(program, [OLDER, 'both.mjs'], { cwd: project });
-      assert.deepEqual(lastJson(printed), ONE);
-    },
-  );
 }
+row({ runtime: 'Node', version, by: '`import` and `require` in one process' }, async () => {
+  const printed = await run(program, ['both.mjs'], { cwd: project });
+  assert.deepEqual(lastJson(printed), ONE);
+});

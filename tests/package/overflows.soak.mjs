@@ -5,7 +5,7 @@ import { test } from 'node:test';
 
 import { MODULES } from '../lib/caches/overflows.mjs';
 import { inRoot, lastJson, makeProject, run } from '../lib/projects/project.mjs';
-import { BUN, DENO, NODES, WORKERD } from '../lib/projects/runtimes.mjs';
+import { BUN, DENO, NODE, WORKERD } from '../lib/projects/runtimes.mjs';
 import { askWorkerd } from '../lib/projects/workerd.mjs';
 
 const project = await makeProject('overflows', {
@@ -23,7 +23,7 @@ const project = await makeProject('overflows', {
 });
 
 for (const [name, { program, version }, ...words] of [
-  ...NODES.map((node) => ['Node', node]),
+  ['Node', NODE],
   ['Bun', BUN],
   ['Deno', DENO, 'run', '--allow-read'],
 ]) {

@@ -8,7 +8,7 @@ import { BUNDLERS } from '../lib/projects/bundlers.mjs';
 import { matrix } from '../lib/projects/matrix.mjs';
 import { fileScript, OUTLIVED, workerScript } from '../lib/projects/outlive-contract.mjs';
 import { lastJson, makeProject, run } from '../lib/projects/project.mjs';
-import { BUN, DENO, NODES, WORKERD } from '../lib/projects/runtimes.mjs';
+import { BUN, DENO, NODE, WORKERD } from '../lib/projects/runtimes.mjs';
 import { askWorkerd } from '../lib/projects/workerd.mjs';
 
 const project = await makeProject('outlive', {
@@ -24,12 +24,9 @@ async function runIn(name, { program }, args) {
 }
 
 const row = matrix('outlive');
-for (const node of NODES) {
-  row({ runtime: 'Node', version: node.version, by: '`import`' }, async () => {
-    const args = ['../app.mjs'];
-    assert.deepEqual(await runIn(`node-${node.version}`, node, args), OUTLIVED);
-  });
-}
+row({ runtime: 'Node', version: NODE.version, by: '`import`' }, async () => {
+  assert.deepEqual(await runIn('node', NODE, ['../app.mjs']), OUTLIVED);
+});
 row(
   { runtime: 'Deno', version: DENO.version, by: '`import`, with its folder allowed' },
   async () => {
@@ -61,7 +58,7 @@ for (const { runtime, version, bundle } of BUNDLERS) {
     const alone = await mkdtemp(path.join(tmpdir(), 'tidecache-'));
     try {
       await copyFile(file, path.join(alone, 'app.mjs'));
-      const said = await run(NODES[0].program, ['app.mjs'], { cwd: alone });
+      const said = await run(NODE.program, ['app.mjs'], { cwd: alone });
       assert.deepEqual(lastJson(said), OUTLIVED);
     } finally {
       await rm(alone, { recursive: true });

@@ -5,7 +5,7 @@ import test from 'node:test';
 import { build } from 'esbuild';
 
 import { lastJson, makeProject, run } from '../lib/projects/project.mjs';
-import { BUN, DENO, NODES } from '../lib/projects/runtimes.mjs';
+import { BUN, DENO, NODE } from '../lib/projects/runtimes.mjs';
 import { askWorkerd } from '../lib/projects/workerd.mjs';
 
 /** Source of `sweep`, which resolves with the request context in which `onEvicted` is called. */
@@ -43,7 +43,7 @@ const project = await makeProject('request-context', {
 
 const deno = ['run', '--no-prompt', '--no-lock', '--no-remote', '--node-modules-dir=manual'];
 for (const [name, { program, version }, args] of [
-  ...NODES.map((node) => ['Node', node, ['--expose-gc']]),
+  ['Node', NODE, ['--expose-gc']],
   ['Deno', DENO, [...deno, '--v8-flags=--expose-gc']],
   ['Bun', BUN, ['run']],
 ]) {

@@ -104,14 +104,12 @@ test('demo and test work with NODE_ENV=production', async () => {
   assert.match(await xtask(`test ${TEST_FILE}`, env), PASSED);
 });
 
-test('on Node 22.11, demo names the versions that work, and test runs', async () => {
+test('on an old Node, demo and test name the version that works', async () => {
   await uninstall();
-  const env = await withProgram(`node-linux-${process.arch}`, '22.11.0');
-  const advice = /:\nxtask demo: install Node 20\.19\+ or 22\.12\+ .* v22\.11\.0$/;
+  const env = await withProgram(`node-linux-${process.arch}`, '24.21.0');
+  const advice = /install Node 26 or later for this command; the first one in PATH is v24\.21\.0$/m;
   await assert.rejects(xtask('demo --once', env), advice);
-  const printed = await xtask(`test ${TEST_FILE}`, env);
-  assert.match(printed, PASSED);
-  assert.match(printed, /with Node v22\.11\.0/);
+  await assert.rejects(xtask(`test ${TEST_FILE}`, env), advice);
 });
 
 test('demo works immediately after Ctrl-C during the first install', async (t) => {

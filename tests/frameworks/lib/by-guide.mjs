@@ -7,10 +7,7 @@ import { startChromium, startFirefox } from '../../lib/browsers/browsers.mjs';
 import { inRoot, run, write } from '../../lib/projects/project.mjs';
 import { liveThrough } from './life.mjs';
 
-/** The newest frameworks do not run in Node 20. */
-const PATH = [inRoot('node_modules/node-24/bin'), process.env.PATH].join(path.delimiter);
 const env = {
-  PATH,
   ASTRO_TELEMETRY_DISABLED: '1',
   NEXT_TELEMETRY_DISABLED: '1',
   NUXT_TELEMETRY_DISABLED: '1',

@@ -13,8 +13,8 @@ const CLIENT = fileURLToPath(new URL('../client.mjs', import.meta.url));
  * Runs the suite against the cache in contestants/NAME.mjs, and resolves with its score. The
  * results are saved in target/http-conformance/NAME.json.
  */
-export async function runContestant(name, execPath = process.execPath) {
-  const { edition, results } = await ask(name, execPath);
+export async function runContestant(name) {
+  const { edition, results } = await ask(name);
   return keep(name, score(edition, results), results);
 }
 
@@ -26,13 +26,13 @@ export async function keep(name, scored, results) {
   return scored;
 }
 
-async function ask(name, execPath) {
+async function ask(name) {
   const clock = startClock(inTarget(`${name}.clock`));
   const origin = await startOrigin(clock);
   try {
     return await new Promise((resolve, reject) => {
       const env = { ...process.env, ...clock };
-      const child = fork(CLIENT, [name, origin.url], { env, execPath });
+      const child = fork(CLIENT, [name, origin.url], { env });
       let answer;
       child.once('message', (message) => {
         answer = message;

@@ -6,13 +6,7 @@ import { Cluster } from '../../lib/cluster/in-process.mjs';
 import { load } from '../../lib/package.mjs';
 import { LONG_TIMEOUT_MS } from '../../lib/wait.mjs';
 
-/** Returns a real value from Node 26 on, and before that an object like a polyfill's. */
-function temporal(type, text) {
-  const prototype = { [Symbol.toStringTag]: `Temporal.${type}` };
-  return globalThis.Temporal?.[type].from(text) ?? Object.create(prototype);
-}
-
-const VALUES = [temporal('Duration', 'PT10S'), temporal('Instant', '2100-01-01T00:00Z')];
+const VALUES = [Temporal.Duration.from('PT10S'), Temporal.Instant.from('2100-01-01T00:00Z')];
 const code = 'ERR_CACHE_INVALID_ARGUMENT';
 const REMEDY = /Temporal\.\w+; pass duration\.total\('milliseconds'\) or new Date\(instant/;
 

@@ -126,10 +126,8 @@ test("decode does not repeat what JSON.parse has quoted in an application's code
 
 test('decode names a global that the runtime lacks, instead of blaming the value', async (t) => {
   const { Temporal } = globalThis;
-  if (Temporal !== undefined) {
-    delete globalThis.Temporal;
-    t.after(() => (globalThis.Temporal = Temporal));
-  }
+  delete globalThis.Temporal;
+  t.after(() => (globalThis.Temporal = Temporal));
   const text = `[["Temporal.PlainDate","${SECRET}"]]`;
   const encoded = { bytes: new TextEncoder().encode(text), flags: 2 };
   assert.match(await logOf(() => decode('k', encoded, undefined)), /Temporal is not defined/);

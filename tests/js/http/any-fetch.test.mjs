@@ -104,7 +104,7 @@ function formOf({ FormData }) {
   return form;
 }
 
-/** Returns an upload that only `network` knows, as undici's forms are unknown to Node 24. */
+/** Returns an upload that only `network` knows, as undici's forms are unknown to Node. */
 function unknownBlob() {
   const blob = { [Symbol.toStringTag]: 'Blob', text: 'high tide' };
   const network = (url, init) => fetch(url, { ...init, body: init.body?.text });

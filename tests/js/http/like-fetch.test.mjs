@@ -1,6 +1,6 @@
 /**
  * A cached `fetch` acts like `fetch`: `tests/lib/like-fetch` has the comparison and the differences
- * that it accepts. `cargo xtask soak fetch` tries many seeds, also in Node 24, Deno and Bun.
+ * that it accepts. `cargo xtask soak fetch` tries many seeds, also in Deno and Bun.
  */
 import test from 'node:test';
 
@@ -9,10 +9,9 @@ import { packageFile } from '../../lib/package.mjs';
 import { amount, atScale, longer, seeds } from '../../lib/random.mjs';
 
 async function otherRuntimes() {
-  const { BUN, DENO, NODES } = await import('../../lib/projects/runtimes.mjs');
+  const { BUN, DENO } = await import('../../lib/projects/runtimes.mjs');
   const deno = ['run', '--allow-all', '--no-lock', '--no-remote', '--v8-flags=--expose-gc'];
   return {
-    'the newest Node': inNode(NODES.at(-1).program),
     Deno: [DENO.program, ...deno],
     Bun: [BUN.program],
   };

@@ -1,4 +1,4 @@
-/** How often the memory of a module grows. In Node 20 to 24, a growth can cost a full collection. */
+/** How often the memory of a module grows. In V8, a growth can cost a full collection. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 

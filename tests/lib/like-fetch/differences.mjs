@@ -30,8 +30,6 @@ const ACCEPTED = {
     plan.read === 'byob' && isReadByCache(plan) && name === 'result' && /^TypeError/.test(cached),
   'with a timeout, a body that fails at its first byte rejects the call': ({ plan, ours }) =>
     plan.strategy === 'timed' && plan.reply === 'badGzip' && /^rejects/.test(ours.result),
-  'a read rejects with the reason of the abort also on Node 20': ({ bare, cached }) =>
-    /^AbortError/.test(bare) && cached === 'own reason',
   '`fetch` forgets the `referrer` of a `Request` if it gets options too': ({ name, plan }) =>
     plan.extra === 'referrer' && name.endsWith(' referer'),
   'Bun gives a blob no type if the body is a stream': ({ name, plan }) =>

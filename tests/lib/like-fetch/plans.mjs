@@ -138,9 +138,8 @@ function canReply({ history, method, read, redirect }, reply, kind) {
 }
 
 /** Returns when the caller aborts. It never does so after a body may have arrived whole. */
-function drawAbort(random, { body, reply, read, to, redirect }) {
-  // Node 24's own `fetch` ends the process if it gets a form and a signal that has aborted.
-  if (random.happens(0.08) && body !== 'form') return 'before';
+function drawAbort(random, { reply, read, to, redirect }) {
+  if (random.happens(0.08)) return 'before';
   if (to !== '' && redirect !== 'follow') return '';
   if (reply === 'silent') return 'waiting';
   if (!ENDLESS.includes(reply)) return '';

@@ -4,7 +4,7 @@ import { transform } from 'esbuild';
 import { inRoot, run, write } from '../projects/project.mjs';
 import { withChecks } from './examples.mjs';
 
-/** Compiles an example, with its checks, to a module that runs in Node 20. */
+/** Compiles an example, with its checks, to a module that runs in Node. */
 export async function moduleOf({ code, language }) {
   const lib = new URL('./expect.mjs', import.meta.url).href;
   const checks = `import { expectThrow, expectValue } from ${JSON.stringify(lib)};\n`;

@@ -35,7 +35,7 @@ async function bundleByWebpack({ project, entry, to, target, format }) {
     // Terser takes most of the time.
     optimization: { minimize: longer(target === 'browser', true) },
     output: { filename, module: esm, path: path.join(project, to) },
-    target: target === 'node' ? 'node20' : 'web',
+    target: target === 'node' ? 'node26' : 'web',
   });
   const stats = await new Promise((resolve, reject) => {
     compiler.run((error, result) => (error ? reject(error) : resolve(result)));

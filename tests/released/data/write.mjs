@@ -6,7 +6,6 @@
  *
  * `TIDECACHE_PROJECT` names a project with another package, and `TIDECACHE_NODE` another server.
  */
-import { execFileSync } from 'node:child_process';
 import { cpSync, mkdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import process from 'node:process';
@@ -14,10 +13,10 @@ import process from 'node:process';
 import { createClient } from 'redis';
 import { WebSocket } from 'ws';
 
-import { NODES } from '../../lib/projects/runtimes.mjs';
 import { loadToday, scratch } from '../../lib/releases/releases.mjs';
 import { startGateway } from '../../lib/servers/gateway.mjs';
 import { NatsServers } from '../../lib/servers/nats-servers.mjs';
+import { poolAt, Postgres } from '../../lib/servers/postgres.mjs';
 import { PROGRAMS, RedisServers } from '../../lib/servers/redis-servers.mjs';
 import { LONG_TIMEOUT_MS } from '../../lib/wait.mjs';
 import { said } from '../../lib/servers/said.mjs';
@@ -33,6 +32,7 @@ import { startPages } from './lib/page.mjs';
 import { ASKED, BASE, moreCaches, moreOrigin, origin, PAGES } from './lib/responses.mjs';
 import { fillChains, fillHosts, fillRoutes, withRoutesFile } from './lib/routes.mjs';
 import { startWithState, withClient } from './lib/state.mjs';
+import { fillTables, opener } from './lib/tables.mjs';
 import { fillTypedAndHashed, TYPES } from './lib/typed-and-hashed.mjs';
 import { jsonValues, LONG, values } from './lib/values.mjs';
 import { FILES, installWorker, WORKERS } from './lib/workers.mjs';
@@ -226,6 +226,18 @@ async function writeNats(folder) {
   await servers.stop();
 }
 
+/** Writes a SQLite file and a dump of PostgreSQL. */
+async function writeTables(folder) {
+  await fillTables(await opener(loadToday, { path: path.join(folder, 'cache.db') }));
+
+  const postgres = await Postgres.start();
+  const pool = poolAt(postgres.port);
+  await fillTables(await opener(loadToday, { pool }));
+  await pool.end();
+  writeFileSync(path.join(folder, 'postgres.sql'), await postgres.dump());
+  await postgres.stop();
+}
+
 /** Writes dumps of a browser's storage. */
 async function writeBrowser(folder) {
   const pages = await startPages();
@@ -252,7 +264,7 @@ if (folder === undefined) throw new Error('say where: tests/released/VERSION/dat
 mkdirSync(folder);
 const local = [writeLocal, writeMoreLocal, writeJournal, writeAdapters];
 const responses = [writeHttp, writeMoreHttp, writeApiKeys, writeRoutes];
-for (const write of [...local, ...responses, writeState, writeRedis, writeNats, writeBrowser]) {
+const servers = [writeState, writeRedis, writeNats, writeTables];
+for (const write of [...local, ...responses, ...servers, writeBrowser]) {
   await write(folder);
 }
-execFileSync(NODES.at(-1).program, [path.join(import.meta.dirname, 'write-tables.mjs'), folder]);

@@ -2,7 +2,6 @@
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import path from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import test from 'node:test';
 
@@ -11,7 +10,7 @@ import { amount } from '../../../lib/random.mjs';
 import { watchInstances } from '../../lib/growing.mjs';
 
 const { TTLCache } = await load();
-const folder = path.join(path.dirname(fileURLToPath(import.meta.url)), '../../children');
+const folder = path.join(import.meta.dirname, '../../children');
 const MEGABYTE = 2 ** 20;
 
 /** Runs a program of children/ and returns the object that it prints. */
@@ -46,7 +45,7 @@ test('a client that is dropped without a close closes its links', async () => {
 });
 
 test('stored responses that nobody reads leave no files for Node to close', async () => {
-  // Since Node 25, a garbage-collected open file handle ends the process.
+  // A garbage-collected open file handle ends the process.
   assert.deepEqual(await run('unread-files.mjs'), { hits: 20, warnings: [] });
 });
 
