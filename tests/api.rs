@@ -50,7 +50,7 @@ fn the_documented_features_and_the_minimum_rust_version_stay() {
             "applications that enable the feature `{name}` no longer build"
         );
     }
-    assert_eq!(env!("CARGO_PKG_RUST_VERSION"), "1.89", "raising it needs an upgrade step");
+    assert_eq!(env!("CARGO_PKG_RUST_VERSION"), "1.100", "raising it needs an upgrade step");
 }
 
 #[test]
