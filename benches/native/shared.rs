@@ -5,7 +5,6 @@
 //! round, all three get the same new requests, one cache after the other. The order rotates each
 //! round. Loaders return immediately. `quick_cache` has no TTL, even when the others have one.
 
-use std::convert::Infallible;
 use std::hash::Hash;
 use std::sync::Barrier;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
@@ -125,7 +124,7 @@ fn blocking_load<K: Key>(has_ttl: bool) -> [Contestant<K>; 3] {
     [
         contestant(async move |key: &K| ours.get_or_load(key, || 1)),
         contestant(async move |key: &K| {
-            let Ok(value) = quick.get_or_insert_with(key, || Ok::<_, Infallible>(1));
+            let Ok(value) = quick.get_or_insert_with(key, || Ok::<_, !>(1));
             value
         }),
         contestant(async move |key: &K| moka.get_with_by_ref(key, || 1)),
@@ -137,7 +136,7 @@ fn async_load<K: Key>(has_ttl: bool) -> [Contestant<K>; 3] {
     [
         contestant(async move |key: &K| ours.get_or_load(key, async { 1 }).await),
         contestant(async move |key: &K| {
-            let Ok(value) = quick.get_or_insert_async(key, async { Ok::<_, Infallible>(1) }).await;
+            let Ok(value) = quick.get_or_insert_async(key, async { Ok::<_, !>(1) }).await;
             value
         }),
         contestant(async move |key: &K| moka.get_with_by_ref(key, async { 1 }).await),

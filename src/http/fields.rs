@@ -133,7 +133,7 @@ pub(super) fn argument(member: &str) -> (&str, Option<&str>) {
 
 /// Returns the content of a quoted string, or any other text unchanged.
 fn unquoted(text: &str) -> &str {
-    let inside = text.strip_prefix('"').and_then(|text| text.strip_suffix('"'));
+    let inside = text.strip_circumfix('"', '"');
     inside.unwrap_or(text)
 }
 

@@ -173,9 +173,7 @@ impl Order {
 
     /// Removes the holes at the front, and all holes once they are the majority.
     fn compact(&mut self) {
-        while self.queue.front().is_some_and(|(_, index)| *index == HOLE) {
-            self.queue.pop_front();
-        }
+        while self.queue.pop_front_if(|(_, index)| *index == HOLE).is_some() {}
         if self.queue.len() > 2 * self.len + HOLES_MIN {
             self.queue.retain(|(_, index)| *index != HOLE);
         }

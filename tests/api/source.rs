@@ -174,7 +174,7 @@ fn plain(text: &str) -> String {
     let parts = parts.into_iter().map(|part| match outside(part, ':') {
         Some(at) if is_function => part[at + 1..].trim(),
         _ if is_tuple && !part.starts_with("pub ") => "_",
-        _ => part.strip_prefix("mut ").unwrap_or(part),
+        _ => part.trim_prefix("mut "),
     });
     format!("{start}{}{}", parts.collect::<Vec<_>>().join(", "), &rest[close..])
 }

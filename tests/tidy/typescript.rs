@@ -6,7 +6,7 @@ use super::source::Source;
 
 /// Returns the files that a file imports, as paths below `src/`, with their lines.
 pub(crate) fn imports(source: &Source) -> Vec<(usize, String)> {
-    let path = source.path.strip_prefix("src/").unwrap_or(&source.path);
+    let path = source.path.trim_prefix("src/");
     let folder = path.rsplit_once('/').map_or("", |(folder, _)| folder);
     let mut found = Vec::new();
     for (number, (line, code)) in (1..).zip(source.lines.iter().zip(&source.code)) {

@@ -82,7 +82,7 @@ const EXECUTIONS: &str = "stat::number_of_executed_units:";
 
 /// Returns the targets that `only` names, or all those of the manifest.
 fn select<'a>(manifest: &'a str, only: &'a str) -> Result<Vec<&'a str>, Failure> {
-    let name_in = |line: &'a str| line.strip_prefix("path = \"targets/")?.strip_suffix(".rs\"");
+    let name_in = |line: &'a str| line.strip_circumfix("path = \"targets/", ".rs\"");
     let all: Vec<&str> = manifest.lines().filter_map(name_in).collect();
     if only.is_empty() {
         return Ok(all);

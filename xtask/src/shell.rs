@@ -112,7 +112,7 @@ impl Tool {
         let spawned = self.command.stdin(Stdio::null()).stdout(out).stderr(err).spawn();
         let mut child = spawned.map_err(|error| cannot_start(&self.shown, &error))?;
         let ended = stall::wait(&mut child, log, stall::PATIENCE);
-        let mut text = String::from_utf8_lossy(&fs::read(log).unwrap_or_default()).into_owned();
+        let mut text = String::from_utf8_lossy_owned(fs::read(log).unwrap_or_default());
         if let Err(killed) = &ended {
             text += "\nIt hung, idle or in an endless loop, and was ended with these:\n";
             text += &killed.join("\n");

@@ -67,7 +67,7 @@ pub(crate) fn fingerprint(project: &Project, inputs: &[&str], settings: &[&str])
     settings.hash(&mut hasher);
     for input in inputs {
         for file in files_below(&project.path(input)) {
-            file.strip_prefix(project.root()).unwrap_or(&file).hash(&mut hasher);
+            file.trim_prefix(project.root()).hash(&mut hasher);
             fs::read(&file).ok().hash(&mut hasher);
         }
     }

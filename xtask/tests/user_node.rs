@@ -61,7 +61,7 @@ fn xtask(version: &str, line: &str) -> String {
         .env("CARGO_MANIFEST_DIR", root.join("xtask"))
         .output()
         .expect("it can be started");
-    String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned()
+    String::from_utf8_lossy_owned([output.stdout, output.stderr].concat())
 }
 
 fn write_script(file: &Path, command: &str) {

@@ -214,7 +214,7 @@ fn read_url(url: &str) -> Result<(Endpoint, String), &'static str> {
 
 /// Returns a host as the URL Standard writes it.
 fn read_host(host: &str) -> Option<String> {
-    if let Some(inner) = host.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')) {
+    if let Some(inner) = host.strip_circumfix('[', ']') {
         let address: Ipv6Addr = inner.parse().ok()?;
         let [.., high, low] = address.segments();
         // Rust writes these with dots.

@@ -7,7 +7,6 @@
 //! 3. reads the tokens of its tags, runs its loader (`run`), stores the value and shares it.
 
 use core::any::Any;
-use core::convert::Infallible;
 use core::future::poll_fn;
 use core::mem;
 use core::pin::{Pin, pin};
@@ -66,7 +65,7 @@ impl Client {
         key: &str,
         load: impl Future<Output = T>,
     ) -> Result<T, ClientError> {
-        self.load_in_place(key, load.map(Ok::<T, Infallible>)).await.map_err(client_error)
+        self.load_in_place(key, load.map(Ok::<T, !>)).await.map_err(client_error)
     }
 
     /// As [`get_with`](Self::get_with), with a loader that may fail. Its error is not stored; the
@@ -102,7 +101,7 @@ impl Client {
         key: &str,
         load: impl Future<Output = T> + MaybeSend + 'static,
     ) -> Result<T, ClientError> {
-        self.load_or_spawn(key, load.map(Ok::<T, Infallible>)).await.map_err(client_error)
+        self.load_or_spawn(key, load.map(Ok::<T, !>)).await.map_err(client_error)
     }
 
     /// As [`get_or_load`](Self::get_or_load), with a loader that may fail. An error in the
@@ -581,7 +580,7 @@ impl<R: Future + MaybeSend, A: Future + Send + Unpin> Drop for Handover<R, A> {
     }
 }
 
-fn client_error(error: LoadError<Infallible>) -> ClientError {
+fn client_error(error: LoadError<!>) -> ClientError {
     match error {
         LoadError::Client(error) => error,
         LoadError::Loader(never) => match *never {},

@@ -215,7 +215,7 @@ fn host(text: &str, default_port: u16) -> Result<(String, u16), String> {
         }
         _ => (text, default_port),
     };
-    let bare = host.strip_prefix('[').and_then(|host| host.strip_suffix(']')).unwrap_or(host);
+    let bare = host.strip_circumfix('[', ']').unwrap_or(host);
     // Hosts are shown to clients, so a login with an escaped `@` must not be taken for a host.
     let is_login = bare.contains([':', '%']) && !is_ipv6(bare);
     if bare.is_empty() || is_login || bare.contains(['?', '#', '/', ' ']) {

@@ -223,7 +223,7 @@ impl SessionState {
     ) {
         let checked = info::check_name(name.unwrap_or_default())
             .and_then(|()| login.map_or(Ok(()), |login| self.log_in(host, wall_ms, login)))
-            .and_then(|()| self.trust.is_admitted().then_some(()).ok_or(HELLO_NO_AUTH));
+            .and_then(|()| self.trust.is_admitted().ok_or(HELLO_NO_AUTH));
         if let Err(refusal) = checked {
             return self.encoder(out).error(refusal);
         }

@@ -239,7 +239,7 @@ fn decode_error(line: &[u8]) -> Reply {
     if line == b"BUSY" || line.starts_with(b"BUSY ") {
         return Reply::Busy;
     }
-    Reply::Refused { reason: line.strip_prefix(ERR).unwrap_or(line).to_vec() }
+    Reply::Refused { reason: line.trim_prefix(ERR).to_vec() }
 }
 
 /// Parses the elements of an array. The caller checks that none remain.

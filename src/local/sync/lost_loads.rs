@@ -24,6 +24,6 @@ impl Repeats {
     #[cold]
     pub(crate) fn take(&self, now: Instant) -> bool {
         let next = |at| (at <= now.as_nanos()).then(|| (now + REPEAT_PAUSE).as_nanos());
-        self.0.fetch_update(Relaxed, Relaxed, next).is_ok()
+        self.0.try_update(Relaxed, Relaxed, next).is_ok()
     }
 }

@@ -79,7 +79,7 @@ impl Sweeper {
     /// Begins a step in a table with this many `sets`, unless another thread has begun it.
     pub(super) fn begin_step(&self, now: Instant, sets: usize) -> Option<Step<'_>> {
         let claim = |due| (due <= now.as_nanos()).then_some(u64::MAX);
-        let due = self.next.fetch_update(Relaxed, Relaxed, claim).ok()?;
+        let due = self.next.try_update(Relaxed, Relaxed, claim).ok()?;
         let missed_most = ((sets - 1) / SETS) as u64 * PAUSE;
         let next = due.max(now.as_nanos().saturating_sub(missed_most)).saturating_add(PAUSE);
         let first = self.cursor.fetch_add(SETS, Relaxed) % sets;

@@ -61,7 +61,7 @@ pub(crate) fn nodes(text: &str) -> Result<Vec<String>, String> {
 
 /// Returns the text between quotes; `None` if it is not in quotes, or empty.
 pub(crate) fn unquoted(text: &str) -> Option<&str> {
-    let between = |quote: char| text.strip_prefix(quote)?.strip_suffix(quote);
+    let between = |quote: char| text.strip_circumfix(quote, quote);
     between('"').or_else(|| between('\'')).filter(|bare| !bare.is_empty())
 }
 

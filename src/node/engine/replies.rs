@@ -54,9 +54,8 @@ impl ReplyQueue {
     pub(crate) fn take(&self, out: &mut Vec<u8>) {
         let mut queue = self.0.borrow_mut();
         while out.len() < FRAME_BYTES_MAX
-            && let Some(Some(_)) = queue.slots.front()
+            && let Some(Some(answer)) = queue.slots.pop_front_if(|slot| slot.is_some())
         {
-            let answer = queue.slots.pop_front().flatten().unwrap_or_default();
             queue.first += 1;
             queue.bytes -= answer.len();
             out.extend_from_slice(&answer);

@@ -207,7 +207,7 @@ fn matches_tag(headers: &HeaderMap, header: &HeaderName, tag: &HeaderValue) -> b
     let mut tags = values.flat_map(|value| value.as_bytes().split(|&byte| byte == b','));
     tags.any(|text| {
         let text = text.trim_ascii();
-        let text = text.strip_prefix(b"W/").unwrap_or(text);
+        let text = text.trim_prefix(b"W/");
         text == b"*" || text == tag.as_bytes()
     })
 }
@@ -301,7 +301,7 @@ impl EngineEntry {
             (Some(value), None) if value == "*" => Ok(WriteCondition::IfPresent),
             (Some(value), None) => {
                 let digits = value.to_str().ok().and_then(|text| {
-                    text.trim().strip_prefix('"')?.strip_suffix('"').filter(|it| it.len() == 32)
+                    text.trim().strip_circumfix('"', '"').filter(|it| it.len() == 32)
                 });
                 let version = digits.and_then(|digits| u128::from_str_radix(digits, 16).ok());
                 // A tag that is not a valid version matches nothing.

@@ -24,7 +24,6 @@ mod request;
 mod upgrade;
 mod upstash;
 
-use std::convert::Infallible;
 use std::net::IpAddr;
 use std::pin::pin;
 use std::rc::Rc;
@@ -56,7 +55,7 @@ where
     let of = Rc::clone(&worker);
     let service = service_fn(move |request| {
         let context = RequestContext { worker: Rc::clone(&of), from, routes, request };
-        async move { Ok::<_, Infallible>(context.answer().await) }
+        async move { Ok::<_, !>(context.answer().await) }
     });
     let connection = http1::Builder::new()
         .timer(TokioTimer::new())

@@ -1,6 +1,5 @@
 //! Tests of `get_with`, which runs only one loader per key across the cluster.
 
-use std::convert::Infallible;
 use std::future::pending;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering::SeqCst};
@@ -261,7 +260,7 @@ async fn close_ends_a_load_and_the_calls_that_wait_for_it() {
 }
 
 /// Returns a loader that holds this many bytes while it waits.
-async fn holding<const BYTES: usize>() -> Result<u8, Infallible> {
+async fn holding<const BYTES: usize>() -> Result<u8, !> {
     let buffer = [7; BYTES];
     pending::<()>().await;
     Ok(std::hint::black_box(&buffer)[0])

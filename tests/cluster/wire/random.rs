@@ -193,7 +193,7 @@ pub(crate) fn parts<'a>(bytes: &'a [u8], cuts: &[Index]) -> Vec<&'a [u8]> {
     let mut at: Vec<usize> = cuts.iter().map(|cut| cut.index(bytes.len() + 1)).collect();
     at.extend([0, bytes.len()]);
     at.sort_unstable();
-    at.windows(2).map(|ends| &bytes[ends[0]..ends[1]]).collect()
+    at.array_windows().map(|&[start, end]| &bytes[start..end]).collect()
 }
 
 /// One corruption: its kind, its position and a byte. The kinds replace, remove or insert a byte,

@@ -1,7 +1,6 @@
 //! The size of each call's future: how many copies of its loader it contains. The copies multiply
 //! when cached functions call each other.
 
-use std::convert::Infallible;
 use std::future::pending;
 use std::hint::black_box;
 use std::sync::{Arc, Mutex};
@@ -25,9 +24,9 @@ async fn holding<const BYTES: usize, T>(output: T) -> T {
 /// Returns the size of each call's future, for loads of this many bytes.
 fn sizes<const BYTES: usize>(cache: &Cache<u32, u32>) -> [(&'static str, usize); 11] {
     let value = || holding::<BYTES, _>(7);
-    let result = || holding::<BYTES, _>(Ok::<_, Infallible>(7));
+    let result = || holding::<BYTES, _>(Ok::<_, !>(7));
     let loaded = || holding::<BYTES, _>(Loaded::new(7));
-    let loaded_result = || holding::<BYTES, _>(Ok::<_, Infallible>(Loaded::new(7)));
+    let loaded_result = || holding::<BYTES, _>(Ok::<_, !>(Loaded::new(7)));
     let option = || holding::<BYTES, _>(Some(7));
     let op = || holding::<BYTES, _>(Op::Put(7));
     let (entry, captured) = (|| cache.entry(1), op());

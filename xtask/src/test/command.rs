@@ -94,7 +94,7 @@ impl Invocation {
 /// Returns the word or words that `word` stands for.
 fn expand(project: &Project, word: &str, has_release: bool) -> Result<Vec<String>, Failure> {
     for (kind, wanted) in [("{plain-tests:", true), ("{further-tests:", false)] {
-        if let Some(which) = word.strip_prefix(kind).and_then(|rest| rest.strip_suffix('}')) {
+        if let Some(which) = word.strip_circumfix(kind, '}') {
             let files = test_files(project, which)?.into_iter();
             return Ok(files.filter(|file| is_plain(project, file) == wanted).collect());
         }
@@ -110,7 +110,7 @@ fn expand(project: &Project, word: &str, has_release: bool) -> Result<Vec<String
 
 /// Returns the PATH of a word `{tests:PATH}`.
 fn tests_of(word: &str) -> Option<&str> {
-    word.strip_prefix("{tests:")?.strip_suffix('}')
+    word.strip_circumfix("{tests:", '}')
 }
 
 /// Returns whether a test file needs the package as it is released.
@@ -145,7 +145,7 @@ pub(super) fn for_file(project: &Project, line: &str, file: &str) -> Option<Stri
 
 /// Returns the path of a program for its name in braces, and any other word as it is.
 fn program(project: &Project, word: &str) -> Result<String, Failure> {
-    let name = word.strip_prefix('{').and_then(|rest| rest.strip_suffix('}'));
+    let name = word.strip_circumfix('{', '}');
     let Some(name) = name else { return Ok(word.to_string()) };
     if let Some(name) = name.strip_prefix("built:") {
         return Ok(built(project, name).display().to_string());

@@ -112,7 +112,7 @@ impl Linker {
             "BigInt" => {
                 let span = text(first?).filter(|span| span.len <= DECIMAL_MAX)?;
                 let text = self.graph.text(span);
-                let digits = text.strip_prefix('-').unwrap_or(text);
+                let digits = text.trim_prefix('-');
                 let is_number = !digits.is_empty() && digits.bytes().all(|b| b.is_ascii_digit());
                 is_number.then_some(Part::BigInt(span))
             }

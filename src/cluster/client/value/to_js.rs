@@ -89,7 +89,7 @@ impl Creator<'_> {
             Part::BigInt(span) | Part::IllFormed(span) => JSON::parse(graph.text(span)).ok(),
             Part::Hex(span) => {
                 let text = graph.text(span);
-                let digits = text.strip_prefix('-').unwrap_or(text);
+                let digits = text.trim_prefix('-');
                 let magnitude = BigInt::new(&format!("0x{digits}").into()).ok()?;
                 Some(if digits.len() < text.len() { -magnitude } else { magnitude }.into())
             }

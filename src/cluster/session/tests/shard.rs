@@ -82,11 +82,11 @@ fn subscribers_get_the_changes_of_other_hosts_or_a_gap() {
     assert!(changes.len() == 1 && !other.has_changes());
     one.push_changes(NOW, &changes);
     assert_eq!(one.pop_waiting(), Some(listener.id()));
-    let text = String::from_utf8_lossy(&one.pushes(&listener)).into_owned();
+    let text = String::from_utf8_lossy_owned(one.pushes(&listener));
     assert!(text.contains("invalidate") && text.ends_with(":1\r\n"), "{text}");
     one.push_gap(NOW);
     assert_eq!(one.pop_waiting(), Some(listener.id()));
-    let text = String::from_utf8_lossy(&one.pushes(&listener)).into_owned();
+    let text = String::from_utf8_lossy_owned(one.pushes(&listener));
     assert!(text.ends_with(":3\r\n"), "number 2 is missing: {text}");
 }
 

@@ -96,7 +96,7 @@ impl CommandRunner {
 
     fn json(&self, reply: RespValue) -> Result<Value, String> {
         Ok(match reply {
-            RespValue::Error(text) => return Err(String::from_utf8_lossy(&text).into_owned()),
+            RespValue::Error(text) => return Err(String::from_utf8_lossy_owned(text)),
             RespValue::Simple(text)
             | RespValue::Bulk(text)
             | RespValue::Big(text)

@@ -27,7 +27,7 @@ pub(in crate::cluster::client) fn read_roots(
     let is_valid = |root: &CertificateDer<'_>| RootCertStore::empty().add(root.clone()).is_ok();
     let mut roots = Vec::new();
     for file in files {
-        let file = file.strip_prefix("\u{feff}".as_bytes()).unwrap_or(file);
+        let file = file.trim_prefix("\u{feff}".as_bytes());
         match CertificateDer::pem_slice_iter(file).collect::<Result<Vec<_>, _>>() {
             Ok(read) if !read.is_empty() && read.iter().all(is_valid) => roots.extend(read),
             _ => return Err(ClientError::invalid(NO_PEM)),
