@@ -3,6 +3,7 @@
 use std::cell::{Cell, RefCell};
 use std::collections::HashMap;
 use std::io;
+use std::mem::DropGuard;
 use std::net::IpAddr;
 use std::rc::{Rc, Weak};
 use std::sync::Arc;
@@ -483,7 +484,12 @@ impl WorkerThreads {
             let runtime = runtime::Builder::new_current_thread().enable_all().build()?;
             let restored = restored.next();
             let task = move || {
-                let _guard = StopOnPanic(Arc::clone(&shared));
+                // A panic stops the server, since this shard's entries are lost.
+                let _guard = DropGuard::new(Arc::clone(&shared), |shared| {
+                    if panicking() {
+                        shared.thread_died.notify_one();
+                    }
+                });
                 let worker = Worker::new(shared, Some(shards), restored);
                 LocalSet::new().block_on(&runtime, Rc::clone(&worker).process_messages(messages));
                 worker.take_replica()
@@ -506,17 +512,6 @@ impl WorkerThreads {
 impl Drop for WorkerThreads {
     fn drop(&mut self) {
         self.stop();
-    }
-}
-
-/// Stops the server if its thread panics, since that shard's entries are lost.
-struct StopOnPanic(Arc<SharedState>);
-
-impl Drop for StopOnPanic {
-    fn drop(&mut self) {
-        if panicking() {
-            self.0.thread_died.notify_one();
-        }
     }
 }
 

@@ -12,6 +12,7 @@
 
 use std::collections::HashMap;
 use std::future::ready;
+use std::mem::DropGuard;
 use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -251,7 +252,10 @@ impl JetStream {
         let pending =
             Pending { subject: subject.clone(), is_batch: *is_batch, replies: Vec::new(), sender };
         self.waiting.lock().insert(number, pending);
-        let _place = PendingGuard { waiting: &self.waiting, number };
+        // Removes the receiver when the request ends.
+        let _place = DropGuard::new(number, |number| {
+            self.waiting.lock().remove(&number);
+        });
         let mut losses = self.losses();
         // The connection may have been lost while the request waited for room.
         if !self.is_up() {
@@ -328,18 +332,6 @@ impl Drop for JetStream {
     fn drop(&mut self) {
         // The task holds a clone of the client.
         self.listening.abort();
-    }
-}
-
-/// Removes the receiver when its request ends.
-struct PendingGuard<'a> {
-    waiting: &'a PendingReplies,
-    number: u64,
-}
-
-impl Drop for PendingGuard<'_> {
-    fn drop(&mut self) {
-        self.waiting.lock().remove(&self.number);
     }
 }
 
