@@ -15,10 +15,16 @@
 //!
 //! `open` has no timeout: its future is dropped if it takes too long.
 
-#[cfg(not(all(target_arch = "wasm32", target_os = "unknown")))]
-mod tokio;
-#[cfg(all(target_arch = "wasm32", target_os = "unknown"))]
-mod web;
+cfg_select! {
+    all(target_arch = "wasm32", target_os = "unknown") => {
+        mod web;
+        pub(super) use self::web::*;
+    }
+    _ => {
+        mod tokio;
+        pub(super) use self::tokio::*;
+    }
+}
 
 use core::future::poll_fn;
 use core::task::{Context, Poll};
@@ -27,10 +33,6 @@ use core::time::Duration;
 use data_encoding::BASE64URL_NOPAD;
 use futures::channel::oneshot;
 
-#[cfg(not(all(target_arch = "wasm32", target_os = "unknown")))]
-pub(super) use self::tokio::*;
-#[cfg(all(target_arch = "wasm32", target_os = "unknown"))]
-pub(super) use self::web::*;
 use super::ClientError;
 use crate::local::future::MaybeSend;
 
