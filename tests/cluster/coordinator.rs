@@ -68,6 +68,7 @@ mod touches;
 #[path = "coordinator/writes.rs"]
 mod writes;
 
+use std::assert_matches;
 use std::time::Duration;
 
 use sim::plan::Plan;
@@ -124,7 +125,7 @@ fn is_stored(outcome: &Outcome) -> bool {
 #[test]
 fn quorum_write_reaches_all_replicas_in_one_round() {
     let mut world = three();
-    assert!(matches!(put(&mut world, 0), Outcome::Stored { rounds: 1, .. }));
+    assert_matches!(put(&mut world, 0), Outcome::Stored { rounds: 1, .. });
     assert!([A, B, C].into_iter().all(|node| holds(&mut world, node)));
     assert!(is_hit(&get(&mut world, 1)));
 }
@@ -243,7 +244,7 @@ fn an_evicted_value_is_still_read_from_the_other_replicas() {
     let mut world = three();
     assert!(is_stored(&put(&mut world, 0)));
     world.nodes[A as usize].replica.as_mut().expect("the node runs").evict(KEY);
-    assert!(matches!(world.know(A, KEY), Some(KnownVersion::Exact(_))), "gone, not forgotten");
+    assert_matches!(world.know(A, KEY), Some(KnownVersion::Exact(_)), "gone, not forgotten");
     for client in 0..3 {
         assert!(is_hit(&get(&mut world, client)));
     }
@@ -333,12 +334,12 @@ fn one_client_loads_and_the_others_get_what_it_stored() {
 fn a_released_lease_is_available_to_another_client_immediately() {
     let mut world = three();
     let load = Action::Load { key: KEY.to_vec() };
-    assert!(matches!(ask(&mut world, 0, load.clone()), Outcome::Load(_)));
+    assert_matches!(ask(&mut world, 0, load.clone()), Outcome::Load(_));
     assert_eq!(ask(&mut world, 0, Action::Release { key: KEY.to_vec() }), Outcome::Released);
     assert!(is_stored(&ask(&mut world, 0, Action::Delete { key: KEY.to_vec() })));
     let id = world.request(1, load);
     world.run_for(100);
-    assert!(matches!(world.history.ops[id].outcome, Some(Outcome::Load(_))), "at once");
+    assert_matches!(world.history.ops[id].outcome, Some(Outcome::Load(_)), "at once");
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! Tests of a single replica in virtual time.
 
 use alloc::format;
+use core::assert_matches;
 
 use super::*;
 
@@ -75,7 +76,7 @@ fn a_version_ahead_of_the_clock_and_a_ttl_too_long_are_refused() {
     let mut replica = replica(8);
     assert_eq!(put(&mut replica, "a", WALL + 501, Some("v")), Reply::Clock { wall_ms: WALL });
     let reply = put_until(&mut replica, "a", WALL, WALL + 10_001, Some("v"));
-    assert!(matches!(reply, Reply::Refused { .. }));
+    assert_matches!(reply, Reply::Refused { .. });
     assert_eq!(replica.know(WALL, b"a"), KnownVersion::Floor(START_FLOOR));
 }
 

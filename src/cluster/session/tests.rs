@@ -14,6 +14,7 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec;
 use alloc::vec::Vec;
+use core::assert_matches;
 use core::borrow::Borrow;
 
 use super::{Host, HostConfig, Scope, Session, SessionStatus, Token, Trust};
@@ -48,7 +49,7 @@ fn stranger(host: &mut Host) -> Session {
 fn peer(host: &mut Host, pushes: bool) -> Session {
     let mut session = host.open(NOW, Trust::Known, Protocol::Resp3).expect("there is room");
     let reply = ask(host, &mut session, Request::Hello { epoch: EPOCH, pushes });
-    assert!(matches!(reply, Reply::Hello { .. }), "{reply:?}");
+    assert_matches!(reply, Reply::Hello { .. });
     session
 }
 

@@ -1,5 +1,7 @@
 //! Reads and writes on three nodes.
 
+use std::assert_matches;
+
 use futures::future::try_join_all;
 use serde::{Deserialize, Serialize};
 use tidecache::cluster::{Client, ClientError, Codec, Consistency, NodeState};
@@ -54,7 +56,7 @@ async fn many_values_of_up_to_a_megabyte_can_be_written_and_read_concurrently() 
     let found = cache.get_many::<String>(&keys).await.unwrap();
     assert!(found.iter().all(|value| value.as_ref() == Some(&large)));
     let error = cache.set("k", &format!("{large}xxx")).await.unwrap_err();
-    assert!(matches!(error, ClientError::ValueTooLarge { limit: 1_048_576, .. }), "{error}");
+    assert_matches!(error, ClientError::ValueTooLarge { limit: 1_048_576, .. }, "{error}");
 }
 
 #[tokio::test]

@@ -1,5 +1,6 @@
 //! Node failures: nodes that are killed, unresponsive or replaced, or belong to another cluster.
 
+use std::assert_matches;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::SeqCst};
 use std::time::{Duration, Instant};
@@ -152,7 +153,7 @@ async fn reconfigure_with_a_higher_epoch_moves_pending_calls_to_the_new_nodes() 
     cache.set("old", &1).await.unwrap();
     let urls = || new.iter().map(Node::url);
     for epoch in [0, 1] {
-        assert!(matches!(cache.reconfigure(urls(), epoch), Err(ClientError::InvalidArgument(_))));
+        assert_matches!(cache.reconfigure(urls(), epoch), Err(ClientError::InvalidArgument(_)));
     }
     let change = async { cache.reconfigure(urls(), 2) };
     assert_eq!(join(cache.set("new", &2), change).await, (Ok(()), Ok(())));
@@ -210,5 +211,5 @@ async fn a_ttl_or_a_timeout_above_the_limits_of_the_nodes_fails_with_the_limit()
     assert_eq!(patient.connect().await, too_long.map(drop));
     let endless = options(&nodes).max_ttl(Duration::MAX).build().unwrap();
     let stored = endless.set_with_ttl("k", &1, Duration::MAX).await;
-    assert!(matches!(stored, Err(ClientError::TtlTooLong { .. })));
+    assert_matches!(stored, Err(ClientError::TtlTooLong { .. }));
 }

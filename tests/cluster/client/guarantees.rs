@@ -2,6 +2,7 @@
 //! client, from the npm package, reaches the engine directly or through a gateway.
 //! tests/engines/all-backends/guarantees.test.mjs tests the guarantees for JavaScript.
 
+use std::assert_matches;
 use std::future::pending;
 use std::sync::atomic::{AtomicU32, Ordering::SeqCst};
 use std::time::Duration;
@@ -242,7 +243,7 @@ async fn a_value_of_an_older_shape_is_loaded_anew(cache: &Client) {
     assert_eq!((cache.stats().hits, cache.stats().loads), (before.hits, before.loads + 1));
     assert_eq!(cache.get("shape").await, Ok(Some([7])));
     let lossy = cache.get_with("shape", async { Lossy { _name: 1 } }).await;
-    assert!(matches!(lossy, Err(ClientError::Value { .. })), "{lossy:?}");
+    assert_matches!(lossy, Err(ClientError::Value { .. }));
 }
 
 async fn clear_leaves_another_cache_alone(backend: &Backend, cache: &Client) {
@@ -324,7 +325,7 @@ async fn entries_are_stored_and_removed(cache: &Client, other: &Client) {
     cache.set("large", &large).await.unwrap();
     assert!(text(cache, "large").await == Some(large));
     let refused = cache.set("large", &"x".repeat(2 << 20)).await;
-    assert!(matches!(refused, Err(ClientError::ValueTooLarge { .. })), "{refused:?}");
+    assert_matches!(refused, Err(ClientError::ValueTooLarge { .. }));
 }
 
 async fn near_copies_follow_changes(Backend { peer, options, is_engine, .. }: &mut Backend) {

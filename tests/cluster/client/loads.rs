@@ -1,5 +1,6 @@
 //! Tests of `get_with`, which runs only one loader per key across the cluster.
 
+use std::assert_matches;
 use std::future::pending;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering::SeqCst};
@@ -111,7 +112,7 @@ async fn without_reachable_nodes_a_loader_runs_only_with_load_when_unavailable()
     let relay = Relay::silent().await;
     let options = Client::builder().nodes([&relay.url]).timeout(Duration::from_millis(50));
     let strict = options.clone().build().unwrap();
-    assert!(matches!(strict.get_with("k", async { 1 }).await, Err(ClientError::Quorum(_))));
+    assert_matches!(strict.get_with("k", async { 1 }).await, Err(ClientError::Quorum(_)));
     assert_eq!(strict.stats().loads, 0);
     let lenient = options.load_when_unavailable(true).build().unwrap();
     let calls = (1..4).map(|call| lenient.get_with("k", async move { call }));
@@ -126,7 +127,7 @@ async fn an_entry_of_another_codec_is_kept_and_is_a_miss_only_with_load_when_una
     old.set("price", "2.50").await.unwrap();
     let new = options(&nodes).codec(Codec::Json).near_cache(10);
     let strict = connected(new.clone()).await.get_with("price", async { 250 }).await;
-    assert!(matches!(strict, Err(ClientError::Value { .. })), "{strict:?}");
+    assert_matches!(strict, Err(ClientError::Value { .. }));
     let lenient = connected(new.load_when_unavailable(true)).await;
     let load = async |call: u32| {
         let_time_pass(10).await;
@@ -143,7 +144,7 @@ async fn an_entry_of_another_codec_is_kept_and_is_a_miss_only_with_load_when_una
         assert_eq!(near.get_with("price", load(price)).await, Ok(price));
     }
     assert_eq!(lenient.stats().undecodable, stats.undecodable + 2);
-    assert!(matches!(lenient.get::<u32>("price").await, Err(ClientError::Value { .. })));
+    assert_matches!(lenient.get::<u32>("price").await, Err(ClientError::Value { .. }));
     assert_eq!(old.get::<String>("price").await, Ok(Some("2.50".into())));
 }
 
@@ -164,7 +165,7 @@ async fn loads_stop_waiting_for_a_silent_cache_until_it_answers_and_writes_do_no
     let hasty = cache.with_timeout(Duration::from_millis(50));
     join_all(["a", "b", "c"].map(|key| hasty.get_with(key, async { 1 }))).await;
     assert_eq!(cache.get_with("k", async { 2 }).now_or_never(), Some(Ok(2)));
-    assert!(matches!(hasty.delete("k").await, Err(ClientError::Quorum(_))));
+    assert_matches!(hasty.delete("k").await, Err(ClientError::Quorum(_)));
     relay.lead_to(&node);
     until("a loaded value is stored", async || {
         assert_eq!(cache.get_with("k", async { 3 }).await, Ok(3));
@@ -208,10 +209,7 @@ async fn each_call_has_its_own_timeout_and_ttl() {
     let first = select(Box::pin(patient), Box::pin(hasty)).await;
     assert!(matches!(first, Either::Right((Err(ClientError::Quorum(_)), _))));
     let endless = cache.with_ttl(Duration::MAX);
-    assert!(matches!(
-        endless.get_with("k", async { 3 }).await,
-        Err(ClientError::TtlTooLong { .. })
-    ));
+    assert_matches!(endless.get_with("k", async { 3 }).await, Err(ClientError::TtlTooLong { .. }));
     assert_eq!(cache.stats().loads, 0);
 }
 

@@ -1,5 +1,6 @@
 //! Validation of options and arguments, which happens before anything is sent.
 
+use std::assert_matches;
 use std::net::SocketAddr;
 use std::time::Duration;
 
@@ -111,6 +112,6 @@ fn an_invalid_argument_fails_before_a_connection_is_needed() {
             );
         }
         let hasty = cache.with_timeout(Duration::ZERO).delete("k").await;
-        assert!(matches!(hasty, Err(ClientError::InvalidArgument(_))));
+        assert_matches!(hasty, Err(ClientError::InvalidArgument(_)));
     });
 }

@@ -1,5 +1,6 @@
 //! Authentication with tokens, TLS, and the keys that errors keep to themselves.
 
+use std::assert_matches;
 use std::collections::HashMap;
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
@@ -138,7 +139,7 @@ async fn no_error_shows_its_key() {
     cache.set("session:hush", "text").await.unwrap();
     let (read, touch) =
         join(cache.get::<u8>("session:hush"), cache.touch("session:hush", TIMEOUT)).await;
-    assert!(matches!(&read, Err(ClientError::Value { key, .. }) if key == "session:hush"));
+    assert_matches!(&read, Err(ClientError::Value { key, .. }) if key == "session:hush");
     for error in [read.unwrap_err(), touch.unwrap_err()] {
         assert!(!format!("{error} {error:?} {error:#?}").contains("hush"), "{error}");
     }

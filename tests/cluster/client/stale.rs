@@ -1,5 +1,6 @@
 //! Stale values and tags. `guarantees.rs` runs [`keeps_the_rules`] on every backend.
 
+use std::assert_matches;
 use std::future::pending;
 use std::time::Duration;
 
@@ -248,7 +249,7 @@ async fn a_full_redis_serves_stale_values_lets_calls_load_and_invalidates() {
     peer.run("await peer.server.ask('CONFIG', 'SET', 'maxmemory', '1')");
     assert_eq!(failing(&cache.with_ttl(HOUR * 10), "k", async {}).await, Some(1));
     assert_eq!(cache.with_tags(["new"]).get_with("other", async { 2 }).await, Ok(2));
-    assert!(matches!(cache.with_tags(["new"]).set("other", &3).await, Err(ClientError::Engine(_))));
+    assert_matches!(cache.with_tags(["new"]).set("other", &3).await, Err(ClientError::Engine(_)));
     assert_eq!(cache.invalidate_tag("old").await, Ok(true));
     assert_eq!(failing(&cache, "k", async {}).await, None);
 }
@@ -266,7 +267,7 @@ async fn the_limits_of_tags_and_reserved_keys_are_exact() {
         (most.with_tags(["more"]).get_with("k", pending::<u8>()).await.err(), "1025 tags"),
         (options(&nodes).reserved_prefix("p".repeat(257)).build().err(), "257 bytes"),
     ] {
-        assert!(matches!(&error, Some(ClientError::InvalidArgument(it)) if it.contains(text)));
+        assert_matches!(&error, Some(ClientError::InvalidArgument(it)) if it.contains(text));
     }
     let reserved = cache.delete(&format!("{prefix}\u{ffff}tidecache:t1")).await;
     assert_eq!(reserved.unwrap_err().code(), "ERR_CACHE_INVALID_KEY");

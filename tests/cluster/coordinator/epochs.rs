@@ -1,5 +1,6 @@
 //! The effects of a new epoch on requests in flight, hints and near copies.
 
+use std::assert_matches;
 use std::collections::BTreeSet;
 
 use tidecache::internals::cluster::{
@@ -44,7 +45,7 @@ fn a_new_epoch_drops_hints_and_near_copies() {
     alone.ask(2, Action::Delete { key: b"other".to_vec() });
     alone.answer_last(0, Reply::Removed);
     alone.answer_last(1, Reply::Applied);
-    assert!(matches!(alone.done[1].1, Outcome::Stored { removed: true, .. }));
+    assert_matches!(alone.done[1].1, Outcome::Stored { removed: true, .. });
     assert_eq!(alone.coordinator.load(), [0, 0, 1]);
     assert_eq!(alone.coordinator.reconfigure(alone.now(), config(3, 2, 8)), Ok(()));
     alone.drain();

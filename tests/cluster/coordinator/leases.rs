@@ -1,5 +1,7 @@
 //! Loads whose replicas answer late, or not at all.
 
+use std::assert_matches;
+
 use tidecache::internals::cluster::{Action, Input, Outcome, Purpose};
 use tidecache::internals::wire::{Reply, Version};
 
@@ -57,7 +59,7 @@ fn the_late_answer_of_a_replica_does_not_count_for_the_next_request_for_the_leas
     alone.answer_last(a, Reply::Granted);
     assert_eq!((alone.asked(Purpose::Lease), alone.done.len()), (vec![a, b], 0));
     alone.answer_last(b, Reply::Granted);
-    assert!(matches!(alone.done[..], [(1, Outcome::Load(_))]));
+    assert_matches!(alone.done[..], [(1, Outcome::Load(_))]);
 }
 
 #[test]
@@ -66,7 +68,7 @@ fn a_client_loads_at_once_if_no_replica_is_left_to_ask_for_the_lease() {
     for node in [c, b, a] {
         alone.handle(Input::Down { node });
     }
-    assert!(matches!(alone.done[..], [(1, Outcome::Load(_))]));
+    assert_matches!(alone.done[..], [(1, Outcome::Load(_))]);
 }
 
 /// A new link wakes all calls.

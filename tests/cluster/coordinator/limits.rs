@@ -1,5 +1,6 @@
 //! The nodes' limits on TTLs and timeouts, and which limit applies if the nodes disagree.
 
+use std::assert_matches;
 use std::time::Duration;
 
 use tidecache::internals::cluster::{Action, Cause, Consistency, Error, Input, Outcome, Purpose};
@@ -41,8 +42,8 @@ fn calls_succeed_if_only_one_node_has_too_low_limits() {
             let reply = if why == Purpose::Write { Reply::Applied } else { held(0) };
             alone.handle(Input::Reply { node, id, reply });
         }
-        assert!(matches!(alone.done[0], (1, Outcome::Stored { .. })), "{:?}", alone.done);
-        assert!(matches!(alone.done[1], (2, Outcome::Hit(_))), "{:?}", alone.done);
+        assert_matches!(alone.done[0], (1, Outcome::Stored { .. }), "{:?}", alone.done);
+        assert_matches!(alone.done[1], (2, Outcome::Hit(_)), "{:?}", alone.done);
     }
 }
 
@@ -83,7 +84,7 @@ fn a_queued_write_is_not_sent_to_a_node_whose_handshake_has_a_lower_ttl_limit() 
         let id = write.expect("it is sent").1;
         alone.handle(Input::Reply { node, id, reply: Reply::Applied });
     }
-    assert!(matches!(alone.done[..], [(1, Outcome::Stored { .. })]), "{:?}", alone.done);
+    assert_matches!(alone.done[..], [(1, Outcome::Stored { .. })], "{:?}", alone.done);
     alone.ms += TIMEOUT.as_millis() as u64;
     alone.handle(Input::Wake);
     assert_eq!(alone.coordinator.load(), [0, 0, 0], "nor is a hint kept for it");

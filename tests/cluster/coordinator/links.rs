@@ -1,6 +1,7 @@
 //! How the coordinator handles its links to nodes: handshakes, congestion, late replies and
 //! retries.
 
+use std::assert_matches;
 use std::time::Duration;
 
 use tidecache::internals::cluster::{
@@ -23,7 +24,7 @@ fn a_request_waits_for_the_links_that_are_on_their_way_up() {
             alone.answer_last(node, held(0));
         }
     }
-    assert!(matches!(&alone.done[..], [(1, Outcome::Hit(_))]), "{:?}", alone.done);
+    assert_matches!(&alone.done[..], [(1, Outcome::Hit(_))], "{:?}", alone.done);
 }
 
 #[test]
@@ -166,7 +167,7 @@ fn a_late_reply_to_the_first_read_of_a_load_does_not_count_for_the_next_read() {
     assert_eq!(alone.done, [], "one answer is no read quorum");
     let (node, ..) = alone.sent[0];
     alone.answer_last(node, held(0));
-    assert!(matches!(&alone.done[..], [(1, Outcome::Hit(_))]));
+    assert_matches!(&alone.done[..], [(1, Outcome::Hit(_))]);
 }
 
 /// The node's clock is behind by more than the allowed drift. It accepts the write once its clock
@@ -178,7 +179,7 @@ fn a_replica_whose_clock_is_behind_gets_the_write_in_the_end() {
     alone.answer_last(2, Reply::Clock { wall_ms: WALL_MS - 520 });
     alone.answer_last(0, Reply::Applied);
     alone.answer_last(1, Reply::Applied);
-    assert!(matches!(alone.done[..], [(1, Outcome::Stored { .. })]));
+    assert_matches!(alone.done[..], [(1, Outcome::Stored { .. })]);
     assert_eq!(alone.count(Purpose::Write), 3);
     alone.ms += 21;
     alone.handle(Input::Wake);
@@ -241,7 +242,7 @@ fn a_hit_says_which_node_it_came_from() {
     alone.get(1, Consistency::One);
     let (node, ..) = *alone.sent.last().expect("one is asked");
     alone.answer_last(node, held(0));
-    assert!(matches!(&alone.done[..], [(1, Outcome::Hit(hit))] if hit.node == node));
+    assert_matches!(&alone.done[..], [(1, Outcome::Hit(hit))] if hit.node == node);
 }
 
 /// Many reads can start before the first late reply arrives, and all would wait for the slow node.

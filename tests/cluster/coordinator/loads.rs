@@ -1,5 +1,7 @@
 //! Races between a load and a change of its key by a client whose clock is behind the loader's.
 
+use std::assert_matches;
+
 use tidecache::internals::cluster::{Action, NodeState, Outcome, Quorum, Rules};
 
 use super::sim::network::MS;
@@ -47,7 +49,7 @@ fn after_a_load(seed: u64, before: Option<Action>, meanwhile: Option<Action>) ->
         until_done(&mut world, 2, action);
     }
     let lease = until_done(&mut world, 0, Action::Load { key: KEY.to_vec() });
-    assert!(matches!(lease, Outcome::Load(_)), "seed {seed}: {lease:?}");
+    assert_matches!(lease, Outcome::Load(_), "seed {seed}: {lease:?}");
     if let Some(action) = meanwhile {
         assert!(is_stored(&until_done(&mut world, 1, action)), "seed {seed}");
     }
@@ -136,7 +138,7 @@ fn slow_misses(world: &mut World) -> usize {
     let is_slow = |&at: &u64| {
         let began = world.now;
         let outcome = until_done(world, 0, Action::Load { key: Plan::key(at) });
-        assert!(matches!(outcome, Outcome::Load(_)), "{outcome:?}");
+        assert_matches!(outcome, Outcome::Load(_));
         world.now - began >= 250 * MS
     };
     (0..30).filter(is_slow).count()

@@ -1,5 +1,7 @@
 //! How the coordinator fills and invalidates the near cache.
 
+use std::assert_matches;
+
 use tidecache::internals::cluster::{Action, Consistency, Input, Outcome, Output};
 use tidecache::internals::wire::{Push, Request as Message};
 
@@ -20,7 +22,7 @@ fn a_hit_stays_in_the_near_cache_until_a_push_invalidates_its_key() {
     let mut alone = Alone::greeted(1, 8);
     alone.get(1, Consistency::One);
     alone.answer_last(0, held(5));
-    assert!(matches!(&alone.done[..], [(1, Outcome::Hit(hit))] if hit.may_keep));
+    assert_matches!(&alone.done[..], [(1, Outcome::Hit(hit))] if hit.may_keep);
     assert_eq!(alone.coordinator.near_version(alone.now(), b"k"), Some(version(5)));
     let push = |seq, ms| Push::Invalidate { key: b"k".to_vec(), version: version(ms), seq };
     alone.handle(Input::Push { node: 0, push: push(1, 5) });
@@ -45,7 +47,7 @@ fn a_newer_hit_drops_the_older_near_copy_before_it_is_returned() {
     let first = alone.coordinator.poll();
     assert_eq!(first, Some(Output::Drop { key: b"k".to_vec() }));
     alone.drain();
-    assert!(matches!(&alone.done[2], (3, Outcome::Hit(hit)) if hit.may_keep));
+    assert_matches!(&alone.done[2], (3, Outcome::Hit(hit)) if hit.may_keep);
 }
 
 #[test]
@@ -64,7 +66,7 @@ fn a_write_of_our_own_drops_the_near_copy_before_it_is_answered() {
         assert_eq!(alone.dropped, [b"k"]);
         let read = alone.sent[alone.sent.len() - 2].1;
         alone.handle(Input::Reply { node: 0, id: read, reply: held(0) });
-        assert!(matches!(&alone.done[1], (2, Outcome::Hit(hit)) if !hit.may_keep));
+        assert_matches!(&alone.done[1], (2, Outcome::Hit(hit)) if !hit.may_keep);
     }
 }
 

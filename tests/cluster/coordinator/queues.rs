@@ -1,5 +1,7 @@
 //! Queued requests, which wait for a node to report its time or for capacity on a link.
 
+use std::assert_matches;
+
 use tidecache::internals::cluster::{Action, Consistency, Error, Input, Outcome, Purpose};
 use tidecache::internals::wire::{Reply, Request as Message};
 
@@ -42,7 +44,7 @@ fn at_most_64_mib_of_values_wait_and_those_that_time_out_make_room() {
     (0..64).for_each(|id| alone.ask(id, put_of_bytes(b"k", 1 << 20)));
     assert_eq!(alone.done, []);
     alone.ask(64, put_of(b"k"));
-    assert!(matches!(alone.done[..], [(64, Outcome::Failed(Error::TooMany { .. }))]));
+    assert_matches!(alone.done[..], [(64, Outcome::Failed(Error::TooMany { .. }))]);
     alone.wait(1_000);
     alone.done.clear();
     alone.ask(65, put_of(b"k"));
@@ -59,7 +61,7 @@ fn a_short_write_does_not_overtake_a_long_one_that_waits_but_a_read_does() {
     assert_eq!((alone.count(Purpose::Write), alone.count(Purpose::Read)), (1, 1));
     alone.answer_write(0, Reply::Applied);
     assert_eq!(alone.count(Purpose::Write), 3);
-    assert!(matches!(alone.last(0).1, Message::Put { value: None, .. }));
+    assert_matches!(alone.last(0).1, Message::Put { value: None, .. });
 }
 
 #[test]
@@ -90,7 +92,7 @@ fn a_queued_release_or_renewal_of_a_lease_keeps_its_kind_in_a_new_epoch() {
         alone.ask(1, action);
         assert_eq!(alone.coordinator.reconfigure(alone.now(), config(1, 2, 0)), Ok(()));
         alone.greet(0);
-        assert!(matches!(alone.last(0).1, Message::Lease { ttl_ms, .. } if ttl_ms == ttl));
+        assert_matches!(alone.last(0).1, Message::Lease { ttl_ms, .. } if ttl_ms == ttl);
     }
 }
 

@@ -1,5 +1,7 @@
 //! Quorum reads with replicas that disagree, reply late or disconnect.
 
+use std::assert_matches;
+
 use tidecache::internals::cluster::{
     Cause, Config, Consistency, Input, NodeState, Outcome, Purpose, ReadRepair,
 };
@@ -40,7 +42,7 @@ fn a_newer_delete_or_expired_value_is_a_miss_and_removes_the_older_value() {
         alone.answer_last(b, newer);
         assert_eq!(alone.done, [(1, Outcome::Miss)]);
         assert_eq!(alone.written(a), version(1));
-        assert!(matches!(alone.last(a).1, Message::Put { value: None, .. }));
+        assert_matches!(alone.last(a).1, Message::Put { value: None, .. });
     }
 }
 

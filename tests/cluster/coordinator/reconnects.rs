@@ -1,5 +1,7 @@
 //! A lost connection is reopened when a call needs it for its quorum.
 
+use std::assert_matches;
+
 use tidecache::internals::cluster::{
     Action, Cause, Consistency, Input, NodeState, Outcome, Purpose,
 };
@@ -70,7 +72,7 @@ fn a_write_that_loses_a_replica_on_the_way_dials_it_and_the_others() {
     assert_eq!(alone.coordinator.take_dials(), 0b101);
     alone.greet(0);
     alone.answer_last(0, Reply::Applied);
-    assert!(matches!(alone.done[..], [(1, Outcome::Stored { .. })]), "{:?}", alone.done);
+    assert_matches!(alone.done[..], [(1, Outcome::Stored { .. })], "{:?}", alone.done);
 }
 
 #[test]

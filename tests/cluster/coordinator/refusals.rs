@@ -1,6 +1,7 @@
 //! Nodes that reject a client's token or node list, and how an early failure reports the nodes that
 //! have not replied yet.
 
+use std::assert_matches;
 use std::time::Duration;
 
 use tidecache::internals::cluster::{
@@ -115,7 +116,7 @@ fn the_next_call_repeats_a_rejected_handshake_on_an_open_link() {
     alone.get(4, Consistency::Quorum);
     alone.answer_last(0, held(0));
     assert_eq!(alone.done.len(), 4);
-    assert!(matches!(alone.done[3].1, Outcome::Hit(_)));
+    assert_matches!(alone.done[3].1, Outcome::Hit(_));
 }
 
 /// Node 2 has restarted, and its first client had a node list that all other nodes reject.
@@ -127,7 +128,7 @@ fn an_accepted_client_keeps_working_until_most_nodes_reject_its_node_list() {
     assert!(!alone.coordinator.is_apart());
     alone.ask(1, Action::Delete { key: b"k".to_vec() });
     (0..2).for_each(|node| alone.answer_last(node, Reply::Removed));
-    assert!(matches!(alone.done[0].1, Outcome::Stored { .. }));
+    assert_matches!(alone.done[0].1, Outcome::Stored { .. });
     alone.handle(Input::Lost { node: 1 });
     refuse_nodes(&mut alone, 1);
     assert!(alone.coordinator.is_apart(), "most refuse it");

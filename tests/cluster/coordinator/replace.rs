@@ -1,5 +1,7 @@
 //! Replacements of entries without concurrent writes. `sim/replace.rs` tests their races.
 
+use std::assert_matches;
+
 use tidecache::internals::cluster::{Outcome, Quorum, Rules};
 
 use super::sim::plan::Plan;
@@ -16,7 +18,7 @@ fn an_entry_that_is_replaced_again_and_again_outlives_the_longest_ttl() {
         for _ in 0..5 {
             let write = world.replace(world.history.ops.len() - 1, kind);
             world.run_for(world.plan.max_ttl_ms * 7 / 8 - 500);
-            assert!(matches!(world.history.ops[write].outcome, Some(Outcome::Stored { .. })));
+            assert_matches!(world.history.ops[write].outcome, Some(Outcome::Stored { .. }));
             assert!(is_hit(&get(&mut world, 0)), "{kind:?}");
         }
     }

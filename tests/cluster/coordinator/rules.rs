@@ -1,6 +1,7 @@
 //! Protocol rules that need a dedicated scenario. Each scenario would end differently without its
 //! rule.
 
+use std::assert_matches;
 use std::time::Duration;
 
 use tidecache::internals::cluster::{
@@ -66,7 +67,7 @@ fn the_first_round_of_a_write_waits_a_third_of_the_timeout() {
     assert_eq!(alone.count(Purpose::Write), 6);
     alone.answer_last(0, Reply::Applied);
     alone.answer_last(1, Reply::Applied);
-    assert!(matches!(alone.done[..], [(1, Outcome::Stored { rounds: 2, .. })]));
+    assert_matches!(alone.done[..], [(1, Outcome::Stored { rounds: 2, .. })]);
 }
 
 /// Each concurrent clear raises a floor above the write's version. With each round, the write waits
@@ -87,7 +88,7 @@ fn a_floor_that_rises_during_a_write_causes_one_more_round() {
     }
     alone.answer_last(0, Reply::Applied);
     alone.answer_last(1, Reply::Applied);
-    assert!(matches!(alone.done[..], [(1, Outcome::Stored { rounds: 4, .. })]));
+    assert_matches!(alone.done[..], [(1, Outcome::Stored { rounds: 4, .. })]);
 }
 
 /// With R = N / 2, waiting until N − R + 1 replicas know the version would involve more replicas
@@ -108,7 +109,7 @@ fn a_read_of_half_the_replicas_waits_for_no_repair() {
         assert_eq!(alone.count(Purpose::Repair), 1);
         assert_eq!(alone.done.is_empty(), waits, "{read} of {replicas}");
         alone.answer_last(second, Reply::Applied);
-        assert!(matches!(alone.done[..], [(1, Outcome::Hit(_))]));
+        assert_matches!(alone.done[..], [(1, Outcome::Hit(_))]);
     }
 }
 
@@ -154,7 +155,7 @@ fn the_next_replica_grants_the_lease_if_the_first_is_down_or_unresponsive() {
         assert_eq!(lenders(&alone), replicas[..2]);
         assert_eq!(alone.done, [], "nobody has lent it yet");
         alone.answer_last(replicas[1], Reply::Granted);
-        assert!(matches!(alone.done[..], [(1, Outcome::Load(_))]));
+        assert_matches!(alone.done[..], [(1, Outcome::Load(_))]);
     }
 }
 
@@ -210,7 +211,7 @@ fn a_load_waits_for_another_one_as_long_as_its_lease_is_renewed() {
         alone.ms += 5;
         alone.handle(Input::Wake);
     }
-    assert!(matches!(alone.done[..], [(1, Outcome::Hit(_))]), "{:?}", alone.done);
+    assert_matches!(alone.done[..], [(1, Outcome::Hit(_))], "{:?}", alone.done);
     assert!((9_000..9_300).contains(&alone.ms), "{}", alone.ms);
 }
 

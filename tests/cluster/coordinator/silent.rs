@@ -1,5 +1,6 @@
 //! Unresponsive (silent) nodes, and how the other nodes compensate for them.
 
+use std::assert_matches;
 use std::time::Duration;
 
 use tidecache::Instant;
@@ -72,7 +73,7 @@ fn a_node_with_an_open_breaker_is_still_asked_if_the_quorum_needs_it() {
     for node in readers(&alone) {
         alone.answer_last(node, held(0));
     }
-    assert!(matches!(alone.done[..], [.., (7, Outcome::Hit(_))]), "{:?}", alone.done);
+    assert_matches!(alone.done[..], [.., (7, Outcome::Hit(_))], "{:?}", alone.done);
 }
 
 /// A monotonic clock may stand still while a laptop sleeps, and a wall clock may be set back.

@@ -1,5 +1,7 @@
 //! Stalls: calls during which the client's own event loop is blocked.
 
+use std::assert_matches;
+
 use tidecache::internals::cluster::{Action, Consistency, Input, Outcome, Purpose};
 use tidecache::internals::wire::Reply;
 
@@ -23,7 +25,7 @@ fn a_reply_that_a_stall_has_delayed_is_returned_but_not_kept_in_the_near_cache()
     let mut alone = stalled(get(), 2_000);
     alone.handle(Input::Wake);
     alone.answer_last(0, held(0));
-    assert!(matches!(&alone.done[..], [(1, Outcome::Hit(hit))] if !hit.may_keep));
+    assert_matches!(&alone.done[..], [(1, Outcome::Hit(hit))] if !hit.may_keep);
     assert!(!alone.coordinator.near_has(alone.now(), b"k"));
 }
 

@@ -1,5 +1,6 @@
 //! `touch` in races with writes, evictions and node failures.
 
+use std::assert_matches;
 use std::time::Duration;
 
 use tidecache::internals::cluster::{Action, Input, Outcome, Purpose};
@@ -89,7 +90,7 @@ fn a_touch_fails_without_a_quorum_of_answers() {
     alone.answer_last(asked[0], Reply::Applied);
     alone.ms += 1_000;
     alone.handle(Input::Wake);
-    assert!(matches!(alone.done[..], [(1, Outcome::Failed(_))]), "{:?}", alone.done);
+    assert_matches!(alone.done[..], [(1, Outcome::Failed(_))], "{:?}", alone.done);
 }
 
 /// Returns a client whose touch has read a value, and has sent the new deadline to all three nodes.

@@ -1,5 +1,7 @@
 //! Malformed and malicious input to the decoder.
 
+use std::assert_matches;
+
 use proptest::collection::vec;
 use proptest::prelude::any;
 use tidecache::internals::wire::limits::{
@@ -84,7 +86,7 @@ fn a_declared_length_allocates_no_memory() {
     // Even for lengths within the limits, memory is allocated only as the data arrives.
     let mut decoder = Decoder::of_replies();
     let bytes = format!("*{ARGUMENTS_MAX}\r\n%{}\r\n${VALUE_BYTES_MAX}\r\nx", ARGUMENTS_MAX / 2);
-    assert!(matches!(decoder.decode(&mut bytes.as_bytes()), Ok(None)));
+    assert_matches!(decoder.decode(&mut bytes.as_bytes()), Ok(None));
     paid(&decoder, bytes.len());
 }
 
@@ -94,7 +96,7 @@ fn the_memory_for_an_inline_command_of_short_words_is_proportional_to_its_length
     for words in [1, 16, 1024, ARGUMENTS_MAX] {
         let line = format!("{}a\n", "a ".repeat(words - 1));
         let mut decoder = Decoder::of_commands();
-        assert!(matches!(decoder.decode(&mut line.as_bytes()), Ok(Some(_))), "{words} words");
+        assert_matches!(decoder.decode(&mut line.as_bytes()), Ok(Some(_)), "{words} words");
         paid(&decoder, line.len());
     }
 }
@@ -177,13 +179,13 @@ fn a_decoder_gives_back_the_memory_of_a_large_message() {
         assert!(decoder.decode(&mut &part[..]).is_ok());
     }
     assert!(decoder.bytes() > VALUE_BYTES_MAX);
-    assert!(matches!(decoder.decode(&mut &b"+OK\r\n"[..]), Ok(Some(_))));
+    assert_matches!(decoder.decode(&mut &b"+OK\r\n"[..]), Ok(Some(_)));
     assert!(decoder.bytes() < 1024, "{}", decoder.bytes());
     let array =
         [format!("*{ARGUMENTS_MAX}\r\n").into_bytes(), b"_\r\n".repeat(ARGUMENTS_MAX)].concat();
-    assert!(matches!(decoder.decode(&mut &array[..]), Ok(Some(_))));
+    assert_matches!(decoder.decode(&mut &array[..]), Ok(Some(_)));
     assert!(decoder.bytes() > 16 * ARGUMENTS_MAX);
-    assert!(matches!(decoder.decode(&mut &b"+OK\r\n"[..]), Ok(Some(_))));
+    assert_matches!(decoder.decode(&mut &b"+OK\r\n"[..]), Ok(Some(_)));
     assert!(decoder.bytes() < 1024, "{}", decoder.bytes());
 }
 

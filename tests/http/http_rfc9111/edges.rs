@@ -1,6 +1,7 @@
 //! Edge cases of the HTTP parsers and caching rules: each limit is first reached, and then
 //! exceeded.
 
+use std::assert_matches;
 use std::ops::Range as Span;
 
 use tidecache::internals::http::range::{Range, range};
@@ -161,7 +162,7 @@ fn a_206_is_stored_only_for_a_get_with_a_sound_content_range() {
 fn range_is_not_served_from_a_stored_206_that_lacks_some_of_its_bytes() {
     let part = lines("content-range: bytes 10-19/100");
     let cut = |text: &str| range(("GET", &format!("range:bytes={text}\n")), (206, &part), 10);
-    assert!(matches!(cut("10-19"), Range::Part { start: 0, end: 10, .. }));
+    assert_matches!(cut("10-19"), Range::Part { start: 0, end: 10, .. });
     for outside in ["9-19", "10-20", "0-5", "30-40"] {
         assert_eq!(cut(outside), Range::Whole, "{outside}");
     }
@@ -244,7 +245,7 @@ fn if_range_reads_a_wednesday_as_a_date_and_not_as_a_weak_tag() {
     let date = "Wed, 02 Nov 1994 08:49:37 GMT";
     let request = lines(&format!("range: bytes=0-1|if-range: {date}"));
     let found = range(("GET", &request), (200, &format!("{DATE}last-modified:{date}\n")), 10);
-    assert!(matches!(found, Range::Part { start: 0, end: 2, .. }));
+    assert_matches!(found, Range::Part { start: 0, end: 2, .. });
 }
 
 #[test]

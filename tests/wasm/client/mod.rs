@@ -6,6 +6,7 @@
 mod nodes;
 mod values;
 
+use std::assert_matches;
 use std::cell::Cell;
 use std::time::Duration;
 
@@ -88,7 +89,7 @@ async fn a_call_to_silent_nodes_ends_by_its_timeout() {
     client.connect().await.expect("the nodes answer");
     nodes.silence();
     let hasty = client.with_timeout(Duration::from_millis(50));
-    assert!(matches!(hasty.get::<u8>("k").await, Err(ClientError::Quorum(_))));
+    assert_matches!(hasty.get::<u8>("k").await, Err(ClientError::Quorum(_)));
 }
 
 /// The client detects that the device has slept from the difference between its two clocks.

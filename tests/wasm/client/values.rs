@@ -1,6 +1,7 @@
 //! Round trips of JavaScript values through nodes, and the cases in which a page handles Rust
 //! values differently from a native client.
 
+use std::assert_matches;
 use std::time::{Duration, UNIX_EPOCH};
 
 use js_sys::Function;
@@ -104,7 +105,7 @@ async fn set_js_rejects_values_that_would_not_survive_a_round_trip() {
     for (client, values) in [(&structured, &never[..]), (&json, &not_json)] {
         for value in values {
             let result = client.set_js("k", &js(value)).await;
-            assert!(matches!(result, Err(ClientError::Value { .. })), "{value}");
+            assert_matches!(result, Err(ClientError::Value { .. }), "{value}");
         }
     }
 }

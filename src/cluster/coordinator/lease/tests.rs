@@ -1,4 +1,5 @@
 use alloc::vec;
+use core::assert_matches;
 
 use super::super::config::{Config, NodeConfig};
 use super::super::event::{ClientRequest, Input, Output};
@@ -86,7 +87,7 @@ impl Client {
         let request = ClientRequest { id: 1, timeout: TIMEOUT, action };
         self.coordinator.open(request, LoadMode::Wait, Some(check));
         self.handle(Input::Wake);
-        assert!(matches!(self.sent.last(), Some((_, _, Request::Get { digest: true, .. }))));
+        assert_matches!(self.sent.last(), Some((_, _, Request::Get { digest: true, .. })));
         self.answer(Purpose::Read, reply);
         self.outcome.take().expect("the check has ended") == Outcome::Touched(true)
     }
@@ -148,8 +149,8 @@ fn a_quick_claim_takes_both_answers_in_any_order() {
 fn a_quick_claim_that_finds_a_value_releases_the_lease() {
     let mut client = Client::claiming(true);
     client.answer(Purpose::Read, held(0));
-    assert!(matches!(client.outcome, Some(Outcome::Hit(_))));
-    assert!(matches!(client.sent.last(), Some((_, _, Request::Lease { ttl_ms: 0, .. }))));
+    assert_matches!(client.outcome, Some(Outcome::Hit(_)));
+    assert_matches!(client.sent.last(), Some((_, _, Request::Lease { ttl_ms: 0, .. })));
 }
 
 #[test]

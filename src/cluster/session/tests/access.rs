@@ -1,5 +1,7 @@
 //! Tests of logins and epochs.
 
+use core::assert_matches;
+
 use super::*;
 
 const NO_AUTH: &str = "-NOAUTH Authentication required.\r\n";
@@ -152,8 +154,8 @@ fn versioned_commands_wait_for_the_right_epoch() {
     assert_eq!(ask(&mut host, &mut session, Request::Hello { epoch: 6, pushes: false }), epoch);
     assert_eq!(ask(&mut host, &mut session, get()), epoch);
     let hello = Request::Hello { epoch: EPOCH, pushes: false };
-    assert!(matches!(ask(&mut host, &mut session, hello), Reply::Hello { wall_ms: NOW, .. }));
-    assert!(matches!(ask(&mut host, &mut session, get()), Reply::Forgot { .. }));
+    assert_matches!(ask(&mut host, &mut session, hello), Reply::Hello { wall_ms: NOW, .. });
+    assert_matches!(ask(&mut host, &mut session, get()), Reply::Forgot { .. });
     assert_eq!(ask(&mut host, &mut session, Request::Hello { epoch: 8, pushes: false }), epoch);
     assert_eq!(ask(&mut host, &mut session, get()), epoch, "a wrong epoch is not forgiven");
 }
@@ -168,7 +170,7 @@ fn a_new_epoch_is_an_empty_start_that_ends_the_old_sessions() {
     assert_eq!((&answer[..], status), (&b"-EPOCH 8\r\n"[..], SessionStatus::Ended));
     let mut new = stranger(&mut host);
     let hello = Request::Hello { epoch: EPOCH + 1, pushes: false };
-    assert!(matches!(ask(&mut host, &mut new, hello), Reply::Hello { epoch: 8, .. }));
+    assert_matches!(ask(&mut host, &mut new, hello), Reply::Hello { epoch: 8, .. });
     let Reply::Forgot { floor } = ask(&mut host, &mut new, put("a", NOW)) else {
         unreachable!("what was acknowledged in the old epoch is below the floor")
     };

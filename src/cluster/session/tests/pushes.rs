@@ -1,5 +1,7 @@
 //! Tests of which pushes a session gets.
 
+use core::assert_matches;
+
 use super::*;
 
 fn write_of(key: &str, ms: u64, seq: u64) -> Push {
@@ -12,7 +14,7 @@ fn every_applied_write_is_pushed_to_all_subscribers_but_the_writer() {
     let (mut writer, reader, silent) =
         (peer(&mut host, true), peer(&mut host, true), peer(&mut host, false));
     assert_eq!(ask(&mut host, &mut writer, put("a", NOW)), Reply::Applied);
-    assert!(matches!(ask(&mut host, &mut writer, put("a", NOW - 1)), Reply::Superseded { .. }));
+    assert_matches!(ask(&mut host, &mut writer, put("a", NOW - 1)), Reply::Superseded { .. });
     let version = Version::new(NOW, 0, 1);
     let touch = Request::Touch { key: b"a".into(), version, expires_at_ms: NOW + 6_000 };
     assert_eq!(ask(&mut host, &mut writer, touch), Reply::Applied);
@@ -50,7 +52,7 @@ fn a_standard_command_is_pushed_too() {
     );
     let pushes = pushed(&mut host, &reader);
     assert_eq!(pushes.len(), 4, "{pushes:?}");
-    assert!(matches!(&pushes[3], Push::Clear { namespace, seq: 4, .. } if namespace.is_empty()));
+    assert_matches!(&pushes[3], Push::Clear { namespace, seq: 4, .. } if namespace.is_empty());
 }
 
 #[test]

@@ -1,5 +1,7 @@
 //! The standard commands reply as Redis does.
 
+use core::assert_matches;
+
 use super::*;
 
 /// Runs the commands in a new session, compares their replies, and returns the session.
@@ -182,7 +184,7 @@ fn a_cluster_reads_what_a_tool_has_set_and_the_other_way_round() {
     assert!(held.version > Version::new(NOW + 400, 0, 1));
     assert_eq!(held.version.writer(), 9);
     assert_eq!(say(&mut host, &mut tool, "DEL a\r\n"), ":1\r\n");
-    assert!(matches!(ask(&mut host, &mut client, put("a", NOW)), Reply::Superseded { .. }));
+    assert_matches!(ask(&mut host, &mut client, put("a", NOW)), Reply::Superseded { .. });
 }
 
 #[test]

@@ -1,5 +1,6 @@
 //! Engine failures: servers that die, hang or reject commands, and unsupported options.
 
+use std::assert_matches;
 use std::time::{Duration, Instant};
 
 use futures::future::join;
@@ -276,11 +277,11 @@ async fn options_that_an_engine_does_not_support_are_errors() {
     }
     let cache = peer.client();
     let all = cache.with_consistency(Consistency::All).get::<u32>("k").await;
-    assert!(matches!(all, Err(ClientError::Unsupported(_))));
-    assert!(matches!(cache.reconfigure(["ws://127.0.0.1:1"], 2), Err(ClientError::Unsupported(_))));
+    assert_matches!(all, Err(ClientError::Unsupported(_)));
+    assert_matches!(cache.reconfigure(["ws://127.0.0.1:1"], 2), Err(ClientError::Unsupported(_)));
     let short = cache.set_with_ttl("k", &1, SHORT).await.unwrap_err();
     assert!(short.to_string().contains("1000 ms at least"), "{short}");
     cache.connect().await.unwrap();
     let other = options().engine(format!("{}/?storage=memory", peer.url)).build().unwrap();
-    assert!(matches!(other.connect().await, Err(ClientError::Unsupported(_))));
+    assert_matches!(other.connect().await, Err(ClientError::Unsupported(_)));
 }

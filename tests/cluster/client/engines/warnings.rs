@@ -1,5 +1,6 @@
 //! A load whose claim or write fails is logged, also without `load_when_unavailable`.
 
+use std::assert_matches;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
@@ -83,10 +84,7 @@ async fn run(key: &str) {
             until("refreshes have failed", async || {
                 // If a refresh ends while this call is reading, the call shares the refresh's
                 // error.
-                assert!(matches!(
-                    read().await,
-                    Ok(Unencodable(1)) | Err(ClientError::Value { .. })
-                ));
+                assert_matches!(read().await, Ok(Unencodable(1)) | Err(ClientError::Value { .. }));
                 cache.stats().loads >= 3
             })
             .await;
@@ -118,7 +116,7 @@ async fn load(cache: &Client, key: &str, meanwhile: impl Future<Output = ()>) {
     assert_eq!(cache.get_with(key, loader).await, Ok(7));
 }
 
-#[derive(serde::Deserialize)]
+#[derive(serde::Deserialize, Debug)]
 struct Unencodable(u32);
 
 impl serde::Serialize for Unencodable {
