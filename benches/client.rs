@@ -103,7 +103,7 @@ async fn offer(kind: &str, urls: &str) -> Result<(), Failure> {
         std::process::exit(0);
     });
     let (mut ticks, mut due, mut begun) = (tokio::time::interval(Duration::from_millis(5)), 0, 0);
-    for tick in 0_u64.. {
+    for tick in 0..=u64::MAX {
         ticks.tick().await;
         let (succeeded, failed) = (SUCCEEDED.load(Relaxed), FAILED.load(Relaxed));
         if tick % 20 == 0 {

@@ -112,7 +112,7 @@ fn front_page_of_the_crate_names_files_that_the_crate_includes() {
     let words =
         front_page.lines().filter(|line| line.starts_with("//!")).flat_map(str::split_whitespace);
     let paths: Vec<_> = words.filter(|word| word.contains(".md")).collect();
-    assert!(!paths.is_empty());
+    assert_ne!(paths, [""; 0]);
     for path in paths {
         let file = path.trim_matches(['`', ',', '.']);
         assert!(included.contains(&format!("'{file}'")), "{path}");

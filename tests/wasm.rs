@@ -35,7 +35,7 @@ fn a_record_holds_the_deadline_and_the_stamp_of_its_entry() {
     assert_eq!((door.deadline(second), door.mark(second)), (NEVER, 1));
     door.rearm(first, 900.0);
     assert_eq!(door.deadline(first).to_bits(), 900_f64.to_bits());
-    assert!(door.removals().is_empty());
+    assert_eq!(door.removals(), []);
 }
 
 #[wasm_bindgen_test]
@@ -126,7 +126,7 @@ fn a_replaced_entry_keeps_its_slot_and_is_used_last_in_lru_only() {
         let slots = [(); 2].map(|()| door.insert(0.0, 9.0, 1.0));
         assert!(door.replace(slots[0], 1.0, 20.0, 1.0));
         assert_eq!(door.deadline(slots[0]).to_bits(), 20_f64.to_bits());
-        assert!(door.removals().is_empty());
+        assert_eq!(door.removals(), []);
         door.insert(1.0, 9.0, 1.0);
         assert_eq!(door.removals(), [(slots[victim], EVICTED)]);
     }

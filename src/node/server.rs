@@ -155,7 +155,7 @@ fn restore(file: &StateFile, shared: &SharedState) -> io::Result<Vec<Replica>> {
 
 /// Returns how errors name the state file.
 fn state_file_name(config: &Config) -> String {
-    format!("state_file: {}", config.state_file.as_deref().map(files::name_of).unwrap_or_default())
+    format!("state_file: {}", config.state_file.as_deref().map_or_default(files::name_of))
 }
 
 async fn serve(

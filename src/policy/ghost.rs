@@ -94,7 +94,7 @@ impl Ghosts {
         let places = self.capacity as usize * 3 / 2 + 1;
         (self.ring, self.table) = (vec![0; places], vec![EMPTY; places]);
         // No place has all of these bits set, so no cell in use equals EMPTY.
-        self.place_bits = u32::BITS - (places as u32).leading_zeros();
+        self.place_bits = (places as u32).bit_width();
         for _ in 0..old.span {
             let hash = old.ring[old.oldest as usize];
             if old.cell_of(old.oldest).is_some() {

@@ -115,14 +115,12 @@ impl ByteCore {
     /// Allocates memory for new pairs. The stage has the length of each, key and value together, as
     /// `count` 32-bit numbers. Returns false if memory runs out.
     pub fn reserve(&mut self, count: usize) -> bool {
-        let words = self.stage[..4 * count].chunks_exact(4);
-        let length =
-            |word: &[u8]| u32::from_le_bytes([word[0], word[1], word[2], word[3]]) as usize;
+        let (words, _) = self.stage[..4 * count].as_chunks();
         let mut payloads = Vec::new();
         if payloads.try_reserve_exact(count).is_err() {
             return false;
         }
-        payloads.extend(words.map(length));
+        payloads.extend(words.iter().map(|&word| u32::from_le_bytes(word) as usize));
         self.pairs.reserve(&payloads).is_ok()
     }
 

@@ -115,6 +115,6 @@ mod tests {
             assert_eq!(complaints("tests/node/a.mjs", text), [expected], "{text}");
         }
         let data = "read(new URL('../golden/b.json', import.meta.url));";
-        assert!(complaints("tests/node/a.mjs", data).is_empty());
+        assert_eq!(complaints("tests/node/a.mjs", data), [""; 0]);
     }
 }

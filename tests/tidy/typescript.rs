@@ -106,7 +106,7 @@ mod tests {
         };
         let all = [file("a", "b"), file("b", "c"), file("c", "b")];
         assert_eq!(circles(&all), ["src/ts/base/b.ts -> ts/base/c.ts: imported in a circle"]);
-        assert!(circles(&all[..2]).is_empty());
+        assert_eq!(circles(&all[..2]), [""; 0]);
     }
 
     #[test]

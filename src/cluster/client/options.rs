@@ -60,7 +60,7 @@ impl Default for Options {
             stale_while_revalidate: Duration::ZERO,
             stale_if_error: Duration::ZERO,
             reserved_prefix: String::new(),
-            max_ttl: Duration::from_secs(24 * 3600),
+            max_ttl: Duration::from_hours(24),
             timeout: Duration::from_secs(1),
             loads_when_unavailable: false,
         }
@@ -68,10 +68,10 @@ impl Default for Options {
 }
 
 /// The highest `max_ttl`, so that no deadline overflows: a hundred years.
-pub(super) const TTL_MAX: Duration = Duration::from_secs(100 * 365 * 24 * 3600);
+pub(super) const TTL_MAX: Duration = Duration::from_hours(100 * 365 * 24);
 
 /// The longest timeout, so that no deadline overflows.
-const TIMEOUT_MAX: Duration = Duration::from_secs(24 * 3600);
+const TIMEOUT_MAX: Duration = Duration::from_hours(24);
 
 /// Rounds a TTL up to whole milliseconds, the unit of nodes and engines.
 pub(super) fn whole_ttl(ttl: Duration) -> Result<Duration, ClientError> {

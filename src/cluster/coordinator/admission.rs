@@ -89,7 +89,7 @@ impl Coordinator {
     pub(super) fn enqueue(&mut self, id: u64) {
         let Some(operation) = self.operations.get(id) else { return };
         let task = &operation.task;
-        let replicas = task.key().map(|key| self.placement.replicas(key)).unwrap_or_default();
+        let replicas = task.key().map_or_default(|key| self.placement.replicas(key));
         let quorum = self.exchange.config.quorum;
         let is_read = matches!(task, Task::Read(_) | Task::Load(_));
         let needed = match replicas.len() {

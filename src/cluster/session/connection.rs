@@ -181,7 +181,7 @@ impl Host {
     /// limited.
     pub fn pushes(&mut self, session: &Session) -> Vec<u8> {
         let outbox = self.peers.get_mut(session.id()).and_then(|peer| peer.outbox.as_mut());
-        outbox.map(Outbox::take).unwrap_or_default()
+        outbox.map_or_default(Outbox::take)
     }
 }
 

@@ -73,7 +73,7 @@ pub async fn sweep<F: Future<Output = ()>>(cache: impl Sweep, after: impl Fn(Dur
 const PAUSE: Duration = Duration::from_millis(250);
 
 /// The longest sleep, a day: browser timers overflow after 24 days.
-const PAUSE_MAX: Duration = Duration::from_secs(24 * 3600);
+const PAUSE_MAX: Duration = Duration::from_hours(24);
 
 /// How [`sweep`] accesses a cache it does not own: a `Weak` to a `Mutex`, `RwLock` or `RefCell`.
 pub trait Sweep {

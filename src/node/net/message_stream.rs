@@ -128,7 +128,7 @@ struct PolledIo<'a, 'task, S> {
 impl<S: AsyncRead + Unpin> Read for PolledIo<'_, '_, S> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let mut buffer = ReadBuf::new(buffer);
-        non_blocking(Pin::new(&mut self.stream).poll_read(self.context, &mut buffer))?;
+        non_blocking(Pin::new(&mut *self.stream).poll_read(self.context, &mut buffer))?;
         self.position.advance(buffer.filled());
         Ok(buffer.filled().len())
     }
@@ -136,11 +136,11 @@ impl<S: AsyncRead + Unpin> Read for PolledIo<'_, '_, S> {
 
 impl<S: AsyncWrite + Unpin> Write for PolledIo<'_, '_, S> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        non_blocking(Pin::new(&mut self.stream).poll_write(self.context, bytes))
+        non_blocking(Pin::new(&mut *self.stream).poll_write(self.context, bytes))
     }
 
     fn flush(&mut self) -> io::Result<()> {
-        non_blocking(Pin::new(&mut self.stream).poll_flush(self.context))
+        non_blocking(Pin::new(&mut *self.stream).poll_flush(self.context))
     }
 }
 
@@ -260,7 +260,7 @@ mod tests {
     #[test]
     fn a_pong_that_did_not_fit_the_socket_is_finished_before_the_next_reply() {
         let (mut client, mut server) = connection(10);
-        assert!(block_on(server.send(BINARY, b"first".into())).unwrap().is_empty());
+        assert_eq!(block_on(server.send(BINARY, b"first".into())).unwrap(), b"");
         deliver(&mut client, &mut server, &masked(Frame::ping("ping")));
         let mut received = Vec::new();
         let sending = async move { server.send(BINARY, b"next".into()).await.unwrap() };

@@ -54,7 +54,7 @@ impl MarkScan {
         if self.phase != ScanPhase::Idle {
             return false;
         }
-        let bits = u32::BITS - (wanted >> SLOTS_PER_BUCKET_BITS).leading_zeros();
+        let bits = (wanted >> SLOTS_PER_BUCKET_BITS).bit_width();
         let unused = (stamp - from).leading_zeros() + bits.min(BUCKET_BITS_MAX);
         let shift = u32::BITS.saturating_sub(unused);
         (self.found.from, self.found.until, self.found.shift) = (from, stamp, shift);

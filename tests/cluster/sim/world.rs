@@ -223,7 +223,7 @@ impl World {
             }
         }
         let checks = self.clients[client as usize].coordinator.take_checks();
-        for number in (0..u32::BITS - checks.leading_zeros()).filter(|at| checks & 1 << at != 0) {
+        for number in (0..checks.bit_width()).filter(|at| checks & 1 << at != 0) {
             self.check(client, self.clients[client as usize].nodes[number as usize]);
         }
         self.check_client(client);

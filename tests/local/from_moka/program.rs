@@ -210,7 +210,8 @@ impl Call {
     fn new(dice: &mut Dice, settings: Settings, step: u64) -> Self {
         let (key, value) = (dice.below(KEYS.into()) as Key, 2 * step);
         let writes = [Write::Insert(key, value + 1), Write::Invalidate(key), Write::InvalidateAll];
-        let meanwhile = Some(pick(dice, &writes)).filter(|_| dice.below(4) == 0);
+        let write = pick(dice, &writes);
+        let meanwhile = (dice.below(4) == 0).then_some(write);
         match dice.below(40) {
             0..10 => Self::Get(key),
             10..15 => Self::Write(Write::Insert(key, value)),

@@ -10,7 +10,7 @@ use tidecache::internals::store::SWEEP_SLOTS;
 use tidecache::{Cache, CacheBuilder, Clock, Instant, ManualClock, PolicyKind, Timer};
 
 const SECOND: Duration = Duration::from_secs(1);
-const DAY: Duration = Duration::from_secs(24 * 3600);
+const DAY: Duration = Duration::from_hours(24);
 
 /// A cache, its manual clock, and the number of entries that its removal listener has received.
 struct Bench {

@@ -81,7 +81,7 @@ fn take_and_a_failed_try_insert_do_not_call_the_listener() {
     let refused = cache.try_insert("b".into(), 11).unwrap_err();
     assert_eq!((refused.key.as_str(), refused.value, refused.weight), ("b", 11, 11));
     assert!(refused.to_string().contains("weight 11"));
-    assert!(told(&left).is_empty());
+    assert_eq!(told(&left), []);
     assert_eq!(cache.stats(), Stats { hits: 1, misses: 1, ..Stats::default() });
 }
 
@@ -284,7 +284,7 @@ fn the_time_to_the_next_deadline_is_known_without_a_clock() {
 #[test]
 fn memory_returns_after_a_burst() {
     const SECOND: Duration = Duration::from_secs(1);
-    const DAY: Duration = Duration::from_secs(24 * 3600);
+    const DAY: Duration = Duration::from_hours(24);
     for kind in PolicyKind::ALL {
         let clock = ManualClock::new();
         let builder = CacheBuilder::new().policy(kind).sliding(true);
@@ -341,7 +341,7 @@ fn a_clone_behaves_like_the_original_but_calls_no_listener() {
         left.lock().unwrap().clear();
         let steps = 400..800;
         let copied: Vec<bool> = steps.clone().map(|number| step(&mut copy, number)).collect();
-        assert!(told(&left).is_empty());
+        assert_eq!(told(&left), []);
         let outcomes: Vec<bool> = steps.map(|number| step(&mut original, number)).collect();
         assert_eq!((copied, copy.stats()), (outcomes, original.stats()), "{kind:?}");
         assert!(!told(&left).is_empty() && copy.iter().eq(original.iter()));

@@ -220,7 +220,7 @@ impl Pair {
 
     fn sweep(&mut self) {
         self.slots.sweep(self.now);
-        assert!(self.collect().is_empty());
+        assert_eq!(self.collect(), [0; 0]);
     }
 
     fn clear(&mut self) {

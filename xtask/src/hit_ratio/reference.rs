@@ -25,7 +25,7 @@ impl Reference {
 
     fn parse(text: &str) -> Result<Self, String> {
         let mut lines = text.lines().zip(1..).filter(|(line, _)| !line.trim().is_empty());
-        let columns = lines.next().map(|(line, _)| fields(line)).unwrap_or_default();
+        let columns = lines.next().map_or_default(|(line, _)| fields(line));
         if columns.len() < 3 || columns[0] != "trace" || columns[1] != "size" {
             return Err("line 1 must begin with `trace,size,` and name a policy".to_string());
         }

@@ -78,7 +78,7 @@ pub(crate) fn run(project: &Project, arguments: &[String]) -> Result<ExitCode, F
     }
     let minutes = started.elapsed().as_secs_f64() / 60.0;
     let cpu = cpu::own_seconds().map(|seconds| format!(", and {:.1} of CPU time", seconds / 60.0));
-    let node = node.map(|version| format!(" with Node {version}")).unwrap_or_default();
+    let node = node.map_or_default(|version| format!(" with Node {version}"));
     say(&format!("all of it took {minutes:.1} minutes{node}{}", cpu.unwrap_or_default()));
     say(&format!("{} passed, {} failed", total.passed, total.failed));
     if run.request.is_whole && !run.request.is_all {
@@ -179,7 +179,7 @@ impl Run<'_> {
             tally = Tally::of_one(tally.failed == 0);
         }
         let (Tally { passed, failed }, seconds) = (tally, started.elapsed().as_secs_f64());
-        let cpu = cpu_seconds.map(|cpu| format!(", {cpu:.1} s of CPU time")).unwrap_or_default();
+        let cpu = cpu_seconds.map_or_default(|cpu| format!(", {cpu:.1} s of CPU time"));
         say(&format!("{}: {passed} passed, {failed} failed ({seconds:.1} s{cpu})", step.name));
         // Print the command to repeat it now, since the full failure may be minutes away.
         failures.iter().filter(|line| line.starts_with("  to repeat")).for_each(|line| say(line));

@@ -208,7 +208,7 @@ mod tests {
     fn steps_have_unique_names_and_a_command() {
         for (position, step) in STEPS.iter().enumerate() {
             assert!(STEPS[..position].iter().all(|other| other.name != step.name));
-            assert!(!step.commands.is_empty());
+            assert_ne!(step.commands, [""; 0]);
         }
     }
 }

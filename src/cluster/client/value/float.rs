@@ -33,7 +33,7 @@ mod platform {
     }
 
     pub(in super::super) fn write(out: &mut String, float: f64) {
-        let text = JSON::stringify(&float.abs().into()).map(String::from).unwrap_or_default();
+        let text = JSON::stringify(&float.abs().into()).map_or_default(String::from);
         out.push_str(if float.is_sign_negative() { "-" } else { "" });
         out.push_str(&text);
         out.push_str(if text.bytes().all(|byte| byte.is_ascii_digit()) { ".0" } else { "" });

@@ -344,6 +344,7 @@ fn few_bytes_cannot_expand_to_much_data() {
 }
 
 #[test]
+#[expect(clippy::manual_assert_eq, reason = "a failure would print megabytes")]
 fn the_largest_values_that_clients_write_are_within_the_budget() {
     assert_eq!(read::<Vec<Option<u8>>>("[[-7,1048576]]").expect("it is valid").len(), 1 << 20);
     let strings = vec!["a".repeat(64); 500_000];

@@ -91,7 +91,7 @@ impl Redis {
         condition: WriteCondition<'_>,
     ) -> EngineResult<bool> {
         let name = self.name_of(key);
-        let ttl = || ttl_ms.map(|ttl_ms| clamped_ttl(ttl_ms).to_string()).unwrap_or_default();
+        let ttl = || ttl_ms.map_or_default(|ttl_ms| clamped_ttl(ttl_ms).to_string());
         let word = match condition {
             WriteCondition::Always => None,
             WriteCondition::IfAbsent => Some("NX"),
@@ -322,7 +322,7 @@ fn version_of(servers: &[(String, Option<String>)]) -> EngineResult<String> {
         let why = format!("UNSUPPORTED {name} has version {version}; 6.0 or newer is needed");
         return Err(EngineError::unsupported(why));
     }
-    Ok(known.next().map(|(_, version)| version.clone()).unwrap_or_default())
+    Ok(known.next().map_or_default(|(_, version)| version.clone()))
 }
 
 #[cfg(test)]

@@ -34,7 +34,7 @@ fn a_slot_may_be_reported_and_taken_again_by_one_operation() {
     assert_eq!(slots.insert_hashed(1, 1, at(0), Instant::NEVER, 0), first);
     assert_eq!(reported(&slots), [(0, RemovalReason::Evicted)]);
     slots.clear_removals();
-    assert!(slots.removals().is_empty());
+    assert_eq!(slots.removals(), []);
 }
 
 #[test]

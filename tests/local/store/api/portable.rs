@@ -210,5 +210,5 @@ fn types_can_be_copied_compared_and_printed() {
     let cache = cache.expect("valid options");
     look(cache.iter());
     look(cache.keys());
-    assert!(!format!("{cache:?}").is_empty());
+    assert_ne!(format!("{cache:?}"), "");
 }

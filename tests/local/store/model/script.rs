@@ -32,7 +32,7 @@ impl Op {
         let ttl = match detail % 8 {
             0..3 => Duration::from_millis(u64::from(detail / 8) % 40 + 1),
             3..6 => Duration::from_millis(u64::from(detail / 8) + 1),
-            6 => Duration::from_secs(30 * 24 * 3600),
+            6 => Duration::from_hours(30 * 24),
             _ => Duration::MAX,
         };
         match kind % 100 {
