@@ -10,8 +10,6 @@ import { after, test } from 'node:test';
 import { pathToFileURL } from 'node:url';
 
 import { inRoot, root, run, write } from '../lib/projects/project.mjs';
-import { NODES } from '../lib/projects/runtimes.mjs';
-import { longer } from '../lib/random.mjs';
 import { ownFolder } from './lib/apps.mjs';
 
 const { exports } = JSON.parse(await readFile(inRoot('pkg.json'), 'utf8'));
@@ -31,27 +29,22 @@ await write(sources, APPS);
 const apps = Object.keys(APPS).map((name) => path.join(sources, name));
 
 // Not below the repository, where Node would find the packages that the copy lacks.
-const hosts = await mkdtemp(path.join(tmpdir(), 'tidecache-traced-'));
-after(() => rm(hosts, { recursive: true, force: true }));
+const folder = await mkdtemp(path.join(tmpdir(), 'tidecache-traced-'));
+after(() => rm(folder, { recursive: true, force: true }));
 
 /** Returns a program that imports the copy of each app, and prints the errors. */
-function starterOf(folder) {
+function starter() {
   const copies = apps.map((app) => path.join(folder, path.basename(app), path.relative(root, app)));
   return `for (const url of ${JSON.stringify(copies.map((copy) => pathToFileURL(copy)))}) {
     await import(url).catch((error) => console.log(error.message.split('\\n')[0]));
   }`;
 }
 
-// The tracer supports the `module-sync` export condition only in Node 22 and later.
-const newer = NODES.filter(({ version }) => parseInt(version) >= 22);
-
-for (const { program, version } of longer([NODES.at(-1)], newer)) {
-  test(`each entry starts from its traced files in Node ${version}, with and without require(esm)`, async () => {
-    const folder = path.join(hosts, version);
-    await run(program, ['tests/adapters/lib/traced-copies.mjs', folder, ...apps]);
-    await write(folder, { 'start.mjs': starterOf(folder) });
-    for (const flags of [[], ['--no-experimental-require-module']]) {
-      assert.equal(await run(program, [...flags, 'start.mjs'], { cwd: folder }), '', `${flags}`);
-    }
-  });
-}
+test('each entry starts from its traced files, with and without require(esm)', async () => {
+  await run(process.execPath, ['tests/adapters/lib/traced-copies.mjs', folder, ...apps]);
+  await write(folder, { 'start.mjs': starter() });
+  for (const flags of [[], ['--no-experimental-require-module']]) {
+    const printed = await run(process.execPath, [...flags, 'start.mjs'], { cwd: folder });
+    assert.equal(printed, '', `${flags}`);
+  }
+});

@@ -9,13 +9,12 @@ import { need, ROUTE_APPS } from './route-apps.mjs';
 
 const { DistributedCache } = need('tidecache/cluster');
 const { redisEngine } = need('tidecache/redis');
-const { WebSocket } = await import('ws');
 
 const { redisPort, nodes, frameworks } = JSON.parse(process.argv[2]);
 const engine = redisEngine({ client: LIBRARIES.ioredis.single(redisPort).client });
 const caches = {
   Redis: new DistributedCache({ engine, timeout: LONG_TIMEOUT_MS }),
-  nodes: new DistributedCache({ nodes, WebSocket, timeout: LONG_TIMEOUT_MS }),
+  nodes: new DistributedCache({ nodes, timeout: LONG_TIMEOUT_MS }),
 };
 
 const waiting = [];

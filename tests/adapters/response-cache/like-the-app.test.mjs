@@ -5,19 +5,16 @@
 import path from 'node:path';
 import test from 'node:test';
 
-import { assertAlike, inNode, seedsWith } from '../../lib/like-fetch/compare.mjs';
-import { NODES } from '../../lib/projects/runtimes.mjs';
+import { assertAlike, seedsWith } from '../../lib/like-fetch/compare.mjs';
 import { longer, seeds } from '../../lib/random.mjs';
 import { project } from '../lib/apps.mjs';
 
 const folder = path.join(project, 'node_modules/tidecache');
 const WAYS = ["Hono with Node's Response", 'Fastify'];
 
-for (const { program, version } of longer([NODES[0]], [NODES[0], NODES.at(-1)])) {
-  for (const way of longer(WAYS, ['Hono', ...WAYS])) {
-    test(`responseCache changes nothing for a proxy in ${way}, in Node ${version}`, (t) =>
-      assertAlike(t, { way, folder, seeds: seeds(longer(10, 100)), command: inNode(program) }));
-  }
+for (const way of longer(WAYS, ['Hono', ...WAYS])) {
+  test(`responseCache changes nothing for a proxy in ${way}`, (t) =>
+    assertAlike(t, { way, folder, seeds: seeds(longer(10, 100)) }));
 }
 
 for (const way of longer([], WAYS)) {

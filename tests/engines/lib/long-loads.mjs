@@ -8,7 +8,6 @@ import path from 'node:path';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 
-import { NODES } from '../../lib/projects/runtimes.mjs';
 import { longer } from '../../lib/random.mjs';
 import { PROGRAMS, RedisServers } from '../../lib/servers/redis-servers.mjs';
 import { ENDLESS_TIMEOUT_MS, until } from '../../lib/wait.mjs';
@@ -31,8 +30,8 @@ const PLACES = {
 
 /** Starts loading-process.mjs. `lines` has what it prints. */
 function start(t, settings) {
-  const words = ['--no-warnings', PROGRAM, JSON.stringify(settings)];
-  const child = spawn(NODES.at(-1).program, words, { stdio: ['ignore', 'pipe', 'inherit'] });
+  const words = [PROGRAM, JSON.stringify(settings)];
+  const child = spawn(process.execPath, words, { stdio: ['ignore', 'pipe', 'inherit'] });
   t.after(() => child.kill('SIGKILL'));
   const lines = [];
   child.stdout.setEncoding('utf8').on('data', (text) => lines.push(...text.trim().split('\n')));

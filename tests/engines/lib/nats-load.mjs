@@ -2,7 +2,6 @@
 import assert from 'node:assert/strict';
 
 import { wsconnect } from '@nats-io/nats-core';
-import { WebSocket } from 'ws';
 
 import { LONG_TIMEOUT_MS, letTimePass, until } from '../../lib/wait.mjs';
 import { readFrom } from './stores.mjs';
@@ -156,8 +155,7 @@ export class NatsLoad {
 
 /** Resolves with the JetStream information about a bucket's stream. */
 async function streamInfo(servers, bucket) {
-  const wsFactory = async (url) => ({ socket: new WebSocket(url), encrypted: false });
-  const connection = await wsconnect({ servers: servers.urls, wsFactory });
+  const connection = await wsconnect({ servers: servers.urls });
   try {
     // The request times out while a new stream has no leader yet.
     const ask = () =>

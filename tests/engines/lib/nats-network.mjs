@@ -5,7 +5,6 @@
 import assert from 'node:assert/strict';
 
 import { headers, wsconnect } from '@nats-io/nats-core';
-import { WebSocket } from 'ws';
 
 import { reservePorts } from '../../lib/ports.mjs';
 import { NatsServers, oldProgram } from '../../lib/servers/nats-servers.mjs';
@@ -141,6 +140,5 @@ export class NatsNetwork {
 
 /** Resolves with a connection to one server. */
 function connectTo({ url }) {
-  const wsFactory = async (to) => ({ socket: new WebSocket(to), encrypted: false });
-  return wsconnect({ servers: url, wsFactory, ignoreClusterUpdates: true });
+  return wsconnect({ servers: url, ignoreClusterUpdates: true });
 }

@@ -3,7 +3,6 @@ import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 
 import { wsconnect } from '@nats-io/nats-core';
-import { WebSocket } from 'ws';
 
 import '../../lib/untracked.mjs';
 import { natsEngine } from '../../../pkg/nats.js';
@@ -107,8 +106,7 @@ test('a call waits for a delete only within its timeout, and is then never sent'
 });
 
 test("close does not wait for the application's closed connection", async (t) => {
-  const wsFactory = async (url) => ({ socket: new WebSocket(url), encrypted: false });
-  const connection = await wsconnect({ servers: servers.urls, wsFactory });
+  const connection = await wsconnect({ servers: servers.urls });
   const logged = [];
   const cache = newCache({
     engine: natsEngine({ connection, bucket: 'closed' }),

@@ -3,7 +3,6 @@ import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 
 import { wsconnect } from '@nats-io/nats-core';
-import { WebSocket } from 'ws';
 
 import { load } from '../../lib/package.mjs';
 import { freeze } from '../../lib/servers/freeze.mjs';
@@ -32,8 +31,7 @@ function storeOf(t, options) {
 
 /** Resolves with a plain NATS connection, as an application would open it. */
 async function connected(t, urls = servers.urls) {
-  const wsFactory = async (url) => ({ socket: new WebSocket(url), encrypted: false });
-  const connection = await wsconnect({ servers: urls, wsFactory });
+  const connection = await wsconnect({ servers: urls });
   t.after(() => connection.close());
   return connection;
 }

@@ -2,8 +2,6 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 
-import { WebSocket } from 'ws';
-
 import '../../lib/untracked.mjs';
 import { TTLCache } from '../../../pkg/index.js';
 import { natsEngine } from '../../../pkg/nats.js';
@@ -108,7 +106,7 @@ for (const way of ['natsEngine', 'a gateway']) {
     const [{ DistributedCache }, previous] = await Promise.all(
       ['cluster', 'nats'].map(loadPrevious),
     );
-    const engine = previous.natsEngine({ ...options, WebSocket });
+    const engine = previous.natsEngine(options);
     const old = new DistributedCache({ engine, near: new TTLCache(), timeout: '1m' });
     t.after(() => old.close());
     const [admin, readers] = [open(), [open({ near: new TTLCache() }), old]];

@@ -3,7 +3,6 @@ import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 
 import { headers, wsconnect } from '@nats-io/nats-core';
-import { WebSocket } from 'ws';
 
 import { load } from '../../lib/package.mjs';
 import { NatsServers } from '../../lib/servers/nats-servers.mjs';
@@ -40,8 +39,7 @@ const valueOf = async (store, key) => {
 
 /** Resolves with a plain NATS connection that bypasses the engine. */
 async function rawConnection(t) {
-  const wsFactory = async (url) => ({ socket: new WebSocket(url), encrypted: false });
-  const connection = await wsconnect({ servers: servers.urls, wsFactory });
+  const connection = await wsconnect({ servers: servers.urls });
   t.after(() => connection.close());
   return connection;
 }

@@ -11,7 +11,6 @@ import IoValkey from 'iovalkey';
 import OldestIoValkey from 'iovalkey-oldest';
 import { createClient } from 'redis';
 import { createClient as createOldestClient } from 'redis-oldest';
-import { WebSocket } from 'ws';
 
 import '../../lib/untracked.mjs';
 import { TTLCache } from '../../../pkg/index.js';
@@ -166,8 +165,7 @@ async function compareOnRedis(t, kind, fault) {
 }
 
 async function connectToNats(t, servers, options) {
-  const wsFactory = async (url) => ({ socket: new WebSocket(url), encrypted: false });
-  const connection = await wsconnect({ servers, wsFactory, ...options });
+  const connection = await wsconnect({ servers, ...options });
   t.after(() => connection.close());
   return connection;
 }

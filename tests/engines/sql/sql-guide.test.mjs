@@ -10,7 +10,6 @@ import { Postgres, project as apps } from '../../lib/servers/postgres.mjs';
 import { LONG_TIMEOUT_MS } from '../../lib/wait.mjs';
 
 const PAGE = 'distributed/sql.md';
-const NODE_24 = inRoot('node_modules/node-24/bin/node');
 
 const [builtIn, withOpen, onPostgres] = (await exampleModules(PAGE)).map(({ code }) => code);
 const shutDown = (await unrunExamples(PAGE))[3].code;
@@ -29,7 +28,7 @@ async function runScript(name, code, env) {
   const patient = code.replace('new DistributedCache({', `$& timeout: ${LONG_TIMEOUT_MS},`);
   await mkdir(cwd, { recursive: true });
   await write(cwd, { 'app.mjs': patient });
-  await run(NODE_24, ['app.mjs'], { cwd, env });
+  await run(process.execPath, ['app.mjs'], { cwd, env });
   return cwd;
 }
 

@@ -1,16 +1,13 @@
-/** Runs the tests of `sqliteEngine` in Node 24, since Node 20 has no `node:sqlite`. */
+/** Runs the suites of all backends on `sqliteEngine`, with each SQLite library. */
 import assert from 'node:assert/strict';
 import process from 'node:process';
 import { test } from 'node:test';
 
 import { sqliteEngine } from '../../../pkg/sqlite.js';
-import { NODES } from '../../lib/projects/runtimes.mjs';
 import { longer } from '../../lib/random.mjs';
 import { runSuite } from '../../lib/run-suite.mjs';
 import { OPENERS } from '../../lib/servers/sqlite.mjs';
 import { SUITES } from '../lib/suites.mjs';
-
-const node = NODES.at(-1).program;
 
 test('without node:sqlite the error names the option open', (t) => {
   t.mock.method(process, 'getBuiltinModule', () => undefined);
@@ -20,10 +17,6 @@ test('without node:sqlite the error names the option open', (t) => {
   });
 });
 
-for (const file of ['sqlite/files.mjs', ...longer([], ['sqlite/outages.mjs'])]) {
-  test(file, (t) => runSuite(t, node, new URL(file, import.meta.url), 'node:sqlite'));
-}
-
 const ALL_SUITES = [...SUITES, '../all-backends/swarm.test.mjs'];
 /** CI runs the randomized suites on PostgreSQL only, and skips them on SQLite. */
 const WITHOUT_SEARCHES = ALL_SUITES.filter((file) => !/shared-|swarm/.test(file));
@@ -31,6 +24,6 @@ const WITHOUT_SEARCHES = ALL_SUITES.filter((file) => !/shared-|swarm/.test(file)
 for (const client of longer(['node:sqlite'], Object.keys(OPENERS))) {
   for (const file of longer(WITHOUT_SEARCHES, ALL_SUITES)) {
     test(`${file} with ${client}`, (t) =>
-      runSuite(t, node, new URL(file, import.meta.url), client));
+      runSuite(t, process.execPath, new URL(file, import.meta.url), client));
   }
 }

@@ -1,8 +1,9 @@
-/** Files of SQLite, and the clients that open them. Both clients need Node 22 or later. */
+/** Files of SQLite, and the clients that open them. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import process from 'node:process';
+import { DatabaseSync } from 'node:sqlite';
 
 import { requireApp } from './postgres.mjs';
 
@@ -24,7 +25,7 @@ export function newFile() {
   return path.join(folder, `cache ${files++}.db`);
 }
 
-const openBuiltin = (file) => new (process.getBuiltinModule('node:sqlite').DatabaseSync)(file);
+const openBuiltin = (file) => new DatabaseSync(file);
 
 /**
  * Returns another connection to a file, which is closed when the test ends. Two libraries in one

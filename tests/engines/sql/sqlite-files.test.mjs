@@ -1,4 +1,4 @@
-/** `sqliteEngine` on real files. It needs `node:sqlite`, so ../sqlite.test.mjs starts it. */
+/** `sqliteEngine` on real files. */
 import assert from 'node:assert/strict';
 import fs, { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
@@ -8,23 +8,16 @@ import { describe, test } from 'node:test';
 import { setImmediate as turn } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
 
-import { checkDriver } from '../../../../pkg/engine.js';
-import { keyvStore } from '../../../../pkg/keyv.js';
-import { sqliteEngine } from '../../../../pkg/sqlite.js';
-import { unstorageDriver } from '../../../../pkg/unstorage.js';
-import { BUN, DENO, NODES } from '../../../lib/projects/runtimes.mjs';
-import { requireApp } from '../../../lib/servers/postgres.mjs';
-import { connectTo, newFile, OPENERS } from '../../../lib/servers/sqlite.mjs';
-import { until } from '../../../lib/wait.mjs';
-import { letSweepsFinish } from '../../lib/limits.mjs';
-import {
-  cacheOn,
-  countRows,
-  driverOf,
-  LOAD,
-  startChild,
-  testSqlRules,
-} from '../../lib/sql-rules.mjs';
+import { checkDriver } from '../../../pkg/engine.js';
+import { keyvStore } from '../../../pkg/keyv.js';
+import { sqliteEngine } from '../../../pkg/sqlite.js';
+import { unstorageDriver } from '../../../pkg/unstorage.js';
+import { BUN, DENO } from '../../lib/projects/runtimes.mjs';
+import { requireApp } from '../../lib/servers/postgres.mjs';
+import { connectTo, newFile, OPENERS } from '../../lib/servers/sqlite.mjs';
+import { until } from '../../lib/wait.mjs';
+import { letSweepsFinish } from '../lib/limits.mjs';
+import { cacheOn, countRows, driverOf, LOAD, startChild, testSqlRules } from '../lib/sql-rules.mjs';
 
 function newPlace(t) {
   const file = newFile();
@@ -39,7 +32,7 @@ function newPlace(t) {
   };
   const setVersion = (version) => {
     const database = connectTo(t, file);
-    database.enableDefensive?.(false);
+    database.enableDefensive(false);
     database.exec(`PRAGMA writable_schema = ON;
       UPDATE sqlite_master SET sql = replace(sql, 'format ${3 - version}', 'format ${version}')`);
   };
@@ -297,7 +290,7 @@ test('calls and close end under fake timers, which also expire entries', async (
 
 const BETTER = pathToFileURL(requireApp.resolve('better-sqlite3')).href;
 const RUNTIMES = [
-  ['node:sqlite in Node 22', [NODES[1].program]],
+  ['node:sqlite', [process.execPath]],
   ['better-sqlite3', [process.execPath], BETTER],
   ['bun:sqlite', [BUN.program], 'bun:sqlite'],
   ['node:sqlite in Deno', [DENO.program, 'run', '--allow-all', '--no-config']],

@@ -1,16 +1,13 @@
-/**
- * The outage test of tests/engines/redis/outages.test.mjs on `sqliteEngine`. ../sqlite.test.mjs
- * starts it in `soak seeds`.
- */
+/** The outage test of tests/engines/redis/outages.test.mjs on `sqliteEngine`. */
 import path from 'node:path';
 import { after, test } from 'node:test';
 
-import { packageFile } from '../../../lib/package.mjs';
-import { seeds } from '../../../lib/random.mjs';
-import { Postgres } from '../../../lib/servers/postgres.mjs';
-import { connectTo, newFile } from '../../../lib/servers/sqlite.mjs';
-import { Shop } from '../../../lib/shop/shop.mjs';
-import { untilCached, visit } from '../../lib/visits.mjs';
+import { packageFile } from '../../lib/package.mjs';
+import { seeds } from '../../lib/random.mjs';
+import { Postgres } from '../../lib/servers/postgres.mjs';
+import { connectTo, newFile } from '../../lib/servers/sqlite.mjs';
+import { Shop } from '../../lib/shop/shop.mjs';
+import { untilCached, visit } from '../lib/visits.mjs';
 
 const folder = path.dirname(packageFile('index.js'));
 const postgres = await Postgres.start();
