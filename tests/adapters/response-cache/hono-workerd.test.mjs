@@ -4,17 +4,16 @@ import path from 'node:path';
 import { after, test } from 'node:test';
 
 import { build } from 'esbuild';
-import { Miniflare } from 'miniflare';
 
 import { write } from '../../lib/projects/project.mjs';
-import { TODAY } from '../../lib/projects/workerd.mjs';
+import { manifestOf, startMiniflare } from '../../lib/servers/miniflare.mjs';
 import { ENDLESS_TIMEOUT_MS, until } from '../../lib/wait.mjs';
 import { project } from '../lib/apps.mjs';
 
 /**
- * A worker whose `/page` handler waits for one `/release` before it sends its headers, and for
- * another before its body. It polls with timers of its own request, so it never resumes if workerd
- * cancels that request.
+ * A worker whose `/page` and `/stream` handlers wait for one `/release` before they respond.
+ * `/stream` waits for another before its body. They poll with timers of their own request, so they
+ * never resume if workerd cancels that request.
  */
 const WORKER = `
 import { Hono } from 'hono';
@@ -22,11 +21,11 @@ import { TTLCache } from 'tidecache';
 import { responseCache, routeCache } from 'tidecache/hono';
 import { CacheFirst, createCache, StaleWhileRevalidate } from 'tidecache/http';
 
-const state = { calls: 0, steps: 0, stored: 0, waits: 0, downloads: 0, warnings: [] };
+const state = { calls: 0, steps: 0, stored: 0, waits: 0, downloads: 0, cancels: 0, warnings: [] };
 const on = ({ type }) => void (type === 'stored' && state.stored++);
-const step = async () => {
-  while (state.steps === 0) await scheduler.wait(5);
-  state.steps--;
+const step = async (isOver = () => false) => {
+  while (state.steps === 0 && !isOver()) await scheduler.wait(5);
+  if (!isOver()) state.steps--;
 };
 const app = new Hono();
 app.get('/state', (context) => context.json(state));
@@ -75,15 +74,26 @@ app.use(async (context, next) => {
 });
 app.use(responseCache(app, createCache({ shared: true, storage: 'memory', on })));
 app.get('/page', async (context) => {
+  const text = 'call ' + ++state.calls;
+  await step();
+  return context.text(text, 200, { 'cache-control': context.req.query('control') });
+});
+app.get('/stream', async (context) => {
   const text = new TextEncoder().encode('call ' + ++state.calls);
   await step();
+  let isCancelled = false;
   const start = async (controller) => {
-    await step();
+    await step(() => isCancelled);
+    if (isCancelled) return;
     controller.enqueue(text);
     controller.close();
   };
+  const cancel = () => {
+    isCancelled = true;
+    state.cancels++;
+  };
   const headers = { 'cache-control': context.req.query('control') };
-  return new Response(new ReadableStream({ start }), { headers });
+  return new Response(new ReadableStream({ start, cancel }), { headers });
 });
 export default app;
 `;
@@ -98,15 +108,10 @@ await build({
   loader: { '.wasm': 'copy' },
   outfile: scriptPath,
 });
-const miniflare = new Miniflare({
-  cf: false,
-  compatibilityDate: TODAY,
-  modules: true,
-  modulesRoot: path.dirname(scriptPath),
-  modulesRules: [{ type: 'CompiledWasm', include: ['**/*.wasm'] }],
-  scriptPath,
-  unsafeDirectSockets: [{ host: '127.0.0.1' }],
-});
+const miniflare = startMiniflare(
+  { manifest: manifestOf(scriptPath) },
+  { unsafeDirectSockets: [{ host: '127.0.0.1' }] },
+);
 after(() => miniflare.dispose());
 const base = await miniflare.unsafeGetDirectURL();
 
@@ -118,11 +123,8 @@ function reached(name, count) {
   return until(`${name} is ${count}`, async () => (await state())[name] >= count);
 }
 
-/** Lets one call of the handler finish. */
-async function release() {
-  await read('/release');
-  await read('/release');
-}
+/** Lets a handler take its next step. */
+const release = () => read('/release');
 
 test('others get a stale response while one request refreshes it, even if its client leaves', async () => {
   const page = '/page?control=max-age=0,stale-while-revalidate=600';
@@ -153,6 +155,37 @@ test('a request gets the response of another whose client has left', async () =>
   assert.equal(await second, `call ${calls + 1}`);
 });
 
+test('a stream is stored if its client stays', async () => {
+  const page = '/stream?control=max-age=600';
+  const { calls, stored } = await state();
+  const first = read(page);
+  await reached('calls', calls + 1);
+  await release();
+  await release();
+  await reached('stored', stored + 1);
+  assert.deepEqual([await first, await read(page)], [`call ${calls + 1}`, `call ${calls + 1}`]);
+});
+
+// workerd cancels the body of a response whose client has left.
+test('a stream ends when its client has left, and the next request runs the handler', async () => {
+  const page = '/stream?control=max-age=601';
+  const { calls, cancels, stored } = await state();
+  const leaving = new AbortController();
+  const first = fetch(new URL(page, base), { signal: leaving.signal });
+  await reached('calls', calls + 1);
+  leaving.abort();
+  await assert.rejects(first, { name: 'AbortError' });
+  const second = read(page);
+  await release();
+  await reached('cancels', cancels + 1);
+  await reached('calls', calls + 2);
+  await release();
+  await release();
+  assert.equal(await second, `call ${calls + 2}`);
+  await reached('stored', stored + 1);
+  assert.equal(await read(page), `call ${calls + 2}`);
+});
+
 test('a proxy downloads a URL that redirects once', async () => {
   assert.deepEqual([await read('/proxy'), await read('/proxy')], ['1', '1']);
 });
@@ -172,14 +205,14 @@ test('routeCache: waits for a stuck load end after a faster request has ended', 
   const { send, slow, patient } = await startSlow('/route/1');
   assert.equal(await send('quick', 1), 'quick');
   assert.deepEqual([await patient, await send('later')], ['patient', 'later']);
-  await read('/release');
+  await release();
   assert.deepEqual([await slow, await send('last')], ['slow', 'slow']);
 });
 
 test('routeCache: timed-out waits cause a warning, and end no other wait', async () => {
   const { send, slow, patient } = await startSlow('/route/2');
   for (let count = 0; count < 10; count++) await send('failing', 1);
-  await read('/release');
+  await release();
   assert.deepEqual([await slow, await patient], ['slow', 'slow']);
   assert.match((await state()).warnings.join(), /routes.md#protect-the-origin/);
 });

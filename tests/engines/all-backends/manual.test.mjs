@@ -5,13 +5,12 @@ import process from 'node:process';
 import { after, test } from 'node:test';
 
 import { build } from 'esbuild';
-import { Miniflare } from 'miniflare';
 
 import { exampleModules, textOf, unrunExamples } from '../../lib/manual/manual.mjs';
 import { reservePorts } from '../../lib/ports.mjs';
 import { makeProject, run, write } from '../../lib/projects/project.mjs';
-import { TODAY } from '../../lib/projects/workerd.mjs';
 import { of, startGateway } from '../../lib/servers/gateway.mjs';
+import { manifestOf, startMiniflare, textBindings } from '../../lib/servers/miniflare.mjs';
 import { NatsServers } from '../../lib/servers/nats-servers.mjs';
 import { PROGRAMS, RedisServers } from '../../lib/servers/redis-servers.mjs';
 import { LONG_TIMEOUT_MS } from '../../lib/wait.mjs';
@@ -144,14 +143,9 @@ async function askWorker(name, code) {
     outfile: scriptPath,
     platform: 'neutral',
   });
-  const miniflare = new Miniflare({
-    bindings: { GATEWAY_URL: gateway.ws, GATEWAY_TOKEN: TOKEN },
-    cf: false,
-    compatibilityDate: TODAY,
-    modules: true,
-    modulesRoot: path.dirname(scriptPath),
-    modulesRules: [{ type: 'CompiledWasm', include: ['**/*.wasm'] }],
-    scriptPath,
+  const miniflare = startMiniflare({
+    env: textBindings({ GATEWAY_URL: gateway.ws, GATEWAY_TOKEN: TOKEN }),
+    manifest: manifestOf(scriptPath),
   });
   try {
     return await (await miniflare.dispatchFetch('http://localhost/tides')).text();

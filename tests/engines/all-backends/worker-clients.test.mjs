@@ -9,12 +9,12 @@ import { test } from 'node:test';
 
 import { build } from 'esbuild';
 import { Redis } from 'ioredis';
-import { Miniflare } from 'miniflare';
 
 import { postgresEngine } from '../../../pkg/postgres.js';
 import { redisEngine } from '../../../pkg/redis.js';
 import { unrunExamples } from '../../lib/manual/manual.mjs';
 import { makeProject } from '../../lib/projects/project.mjs';
+import { startMiniflare, textBindings } from '../../lib/servers/miniflare.mjs';
 import { poolAt, Postgres, project as withPg } from '../../lib/servers/postgres.mjs';
 import { PROGRAMS, RedisServers } from '../../lib/servers/redis-servers.mjs';
 import { LeaseTimer } from '../../lib/time/leases.mjs';
@@ -94,13 +94,14 @@ async function startWorker(name, code, bindings) {
     worker.loads++;
     return new Response(await worker.load());
   }
-  const miniflare = new Miniflare({
-    bindings,
-    cf: false,
+  const miniflare = startMiniflare({
     compatibilityDate: COMPATIBILITY_DATE,
     compatibilityFlags: ['nodejs_compat'],
-    modules: [{ type: 'ESModule', path: 'worker.js', contents: await bundle(name, code) }],
-    serviceBindings: { TEST: answer },
+    env: { ...textBindings(bindings), TEST: { type: 'fetcher', handler: answer } },
+    manifest: {
+      mainModule: 'worker.js',
+      modules: { 'worker.js': { type: 'esm', contents: await bundle(name, code) } },
+    },
   });
   await miniflare.ready;
   async function ask() {

@@ -4,11 +4,10 @@ import path from 'node:path';
 import { test } from 'node:test';
 
 import { build } from 'esbuild';
-import { Miniflare } from 'miniflare';
 
 import { makeProject } from '../../lib/projects/project.mjs';
-import { TODAY } from '../../lib/projects/workerd.mjs';
 import { of, startGateway } from '../../lib/servers/gateway.mjs';
+import { manifestOf, startMiniflare } from '../../lib/servers/miniflare.mjs';
 import { withNative } from '../../lib/servers/native.mjs';
 import { PROGRAMS, RedisServers } from '../../lib/servers/redis-servers.mjs';
 import { LONG_TIMEOUT_MS, until } from '../../lib/wait.mjs';
@@ -71,14 +70,7 @@ async function ask(name, options, entry = 'tidecache/cluster') {
     outfile: scriptPath,
     platform: 'neutral',
   });
-  const miniflare = new Miniflare({
-    cf: false,
-    compatibilityDate: TODAY,
-    modules: true,
-    modulesRoot: path.dirname(scriptPath),
-    modulesRules: [{ type: 'CompiledWasm', include: ['**/*.wasm'] }],
-    scriptPath,
-  });
+  const miniflare = startMiniflare({ manifest: manifestOf(scriptPath) });
   const request = async (search = '') => {
     const answer = await miniflare.dispatchFetch(`http://localhost/${search}`);
     const text = await answer.text();
