@@ -5,15 +5,14 @@ import assert from 'node:assert/strict';
 import test from 'node:test';
 
 import { lastJson, run, write } from '../lib/projects/project.mjs';
-import { NODES } from '../lib/projects/runtimes.mjs';
 import { project } from './lib/apps.mjs';
 
 /**
  * Resolves with the cache calls that lose the trace context. Its source runs in another process.
  */
-async function lostAfter(name) {
+async function lostAfter(library, name) {
   const { context, createContextKey, ROOT_CONTEXT } = await import('@opentelemetry/api');
-  const { [name]: Manager } = await import('@opentelemetry/context-async-hooks');
+  const { [name]: Manager } = await import(library);
   const { TTLCache } = await import('tidecache');
   const { CacheNode, DistributedCache } = await import('tidecache/cluster');
   context.disable();
@@ -47,14 +46,16 @@ async function lostAfter(name) {
   return lost;
 }
 
+// Version 3 no longer has `AsyncHooksContextManager`, for which src/ts/base/platform.ts has code.
 await write(project, {
   'traces.mjs': `const lostAfter = ${lostAfter};
-    const older = await lostAfter('AsyncHooksContextManager');
-    console.log(JSON.stringify([older, await lostAfter('AsyncLocalStorageContextManager')]));`,
+    const older = await lostAfter('context-async-hooks2', 'AsyncHooksContextManager');
+    const library = '@opentelemetry/context-async-hooks';
+    const newer = await lostAfter(library, 'AsyncLocalStorageContextManager');
+    console.log(JSON.stringify([older, newer]));`,
 });
 
-for (const { program, version } of NODES) {
-  test(`no call loses its trace under OpenTelemetry's context managers in Node ${version}`, async () => {
-    assert.deepEqual(lastJson(await run(program, ['traces.mjs'], { cwd: project })), [[], []]);
-  });
-}
+test("no call loses its trace under OpenTelemetry's context managers", async () => {
+  const printed = await run(process.execPath, ['traces.mjs'], { cwd: project });
+  assert.deepEqual(lastJson(printed), [[], []]);
+});

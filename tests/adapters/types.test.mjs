@@ -10,6 +10,7 @@ import { createCache as createManager } from 'cache-manager';
 import express from 'express';
 import { fastify, type FastifyRequest, type preHandlerHookHandler } from 'fastify';
 import { Hono, type Context } from 'hono';
+import { Hono as Hono4, type Context as Context4 } from 'hono4';
 import { Keyv, type KeyvStoreAdapter } from 'keyv';
 import { Keyv as Keyv6 } from 'keyv6';
 import type { CacheHandler } from 'next/dist/server/lib/cache-handlers/types.js';
@@ -61,6 +62,12 @@ app.get('/:id', honoRoute(pages, { tags: (context) => [\`product:\${context.req.
 );
 app.use(honoRoute(pages, { isAnonymous: (context: Context) => !context.get('user') }));
 express().use(routeCache(pages, { isAnonymous: ({ query }) => !query.key, varyBy: (it) => it.path }));
+const app4 = new Hono4<{ Bindings: { name: string } }>();
+app4.use(responseCache(app4, http), honoCookies(['cart']));
+app4.use(honoRoute(pages, { tags: (context: Context4) => [context.req.url] }));
+app4.get('/:id', honoRoute(pages, { tags: (it) => [\`product:\${it.req.param('id')}\`] }), (it) =>
+  it.text(it.req.param('id')),
+);
 fastify().addHook('preHandler', fastifyRoute(pages));
 fastify().addHook('preHandler', fastifyRoute(pages, { varyBy: ({ host }) => host }));
 fastify4().addHook('preHandler', fastifyRoute(pages));

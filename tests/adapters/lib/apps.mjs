@@ -8,6 +8,7 @@ import path from 'node:path';
 import { pathToFileURL } from 'node:url';
 
 import { inRoot, unpackOnce, writeWhole } from '../../lib/projects/project.mjs';
+import { HONO } from '../../lib/servers/hono-server.mjs';
 
 /** The project's folder. */
 export const project = inRoot('target/adapters');
@@ -20,9 +21,6 @@ export function ownFolder(name) {
   process.once('exit', () => rmSync(folder, { recursive: true, force: true }));
   return folder;
 }
-
-/** Hono 5 needs Node 22, so the tests run with Hono 4 in Node 20, and once more in Node 24. */
-const HONO = parseInt(process.versions.node) >= 22 ? 'hono5' : 'hono';
 
 /** Imports a package, or a file in it, as an app in the project would. */
 export async function load(wanted) {

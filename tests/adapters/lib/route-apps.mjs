@@ -17,15 +17,14 @@ import { createRequire } from 'node:module';
 import { pipeline, Readable } from 'node:stream';
 import { pathToFileURL } from 'node:url';
 
-import { chosenFrameworks, serveHono } from '../../lib/servers/hono-server.mjs';
+import { chosenFrameworks, HONO, serveHono } from '../../lib/servers/hono-server.mjs';
 import { STEERING } from './route-client.mjs';
 
 /** Loads a package of the project. */
 export const need = createRequire(new URL('../../../target/adapters/', import.meta.url));
 const needModule = (name) => import(pathToFileURL(need.resolve(name)).href);
 
-/** The name of the Hono package to load: Hono 5 needs Node 22. */
-export const HONO = parseInt(process.versions.node) >= 22 ? 'hono5' : 'hono';
+export { HONO };
 /** The `x-id` of the request in whose async context a function runs. */
 export const requestIds = new AsyncLocalStorage();
 /** The rate limit: how many requests with the same `x-client` header are allowed. */

@@ -17,10 +17,18 @@ const { plugin } = await load('./plugin.mjs');
 
 const typeDefs = `
   type Query {
-    now: Int @cacheControl(maxAge: 60)
+    now: Int @cacheControl(maxAge: 60, scope: PUBLIC)
     always: Int
   }
-  directive @cacheControl(maxAge: Int) on FIELD_DEFINITION | OBJECT
+  enum CacheControlScope {
+    PUBLIC
+    PRIVATE
+  }
+  directive @cacheControl(
+    maxAge: Int
+    scope: CacheControlScope!
+    inheritMaxAge: Boolean
+  ) on FIELD_DEFINITION | OBJECT | INTERFACE | UNION
 `;
 
 test('Apollo keeps responses and persisted queries in the cache', async () => {

@@ -6,6 +6,9 @@ import { once } from 'node:events';
 import { createRequire } from 'node:module';
 import { pathToFileURL } from 'node:url';
 
+/** The package that the tests load for `hono`. hono4.test.mjs sets `HONO_PACKAGE`. */
+export const HONO = process.env.HONO_PACKAGE ?? 'hono';
+
 const need = createRequire(new URL('../../../target/adapters/', import.meta.url));
 const ADDRESS = { hostname: '127.0.0.1', port: 0 };
 

@@ -1,12 +1,11 @@
-/** Runs the Hono tests again in the newest Node, where `load` imports Hono 5. */
+/** Runs the Hono tests again with Hono 4. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
 import { run } from '../../lib/projects/project.mjs';
-import { NODES } from '../../lib/projects/runtimes.mjs';
 import { longer } from '../../lib/random.mjs';
 
-const { program, version } = NODES.at(-1);
+const env = { HONO_PACKAGE: 'hono4' };
 
 for (const name of [
   'response-cache/hono',
@@ -14,9 +13,9 @@ for (const name of [
   'response-cache/sharing',
   'route-cache/routes-edges',
 ]) {
-  test(`${name}.test.mjs passes in Node ${version}`, async () => {
+  test(`${name}.test.mjs passes with Hono 4`, async () => {
     const words = ['--test-reporter=tap', `tests/adapters/${name}.test.mjs`];
-    const printed = await run(program, words);
+    const printed = await run(process.execPath, words, { env });
     assert.match(printed, /^# pass [1-9]\d*\n# fail 0$/m);
   });
 }
@@ -28,9 +27,9 @@ const OF_THE_GUIDE = {
 };
 
 for (const [name, pattern] of longer([], Object.entries(OF_THE_GUIDE))) {
-  test(`Hono's part of ${name}.test.mjs passes in Node ${version}`, async () => {
+  test(`Hono's part of ${name}.test.mjs passes with Hono 4`, async () => {
     const file = `tests/adapters/route-cache/${name}.test.mjs`;
     const words = ['--test-reporter=tap', `--test-name-pattern=${pattern}`, file];
-    assert.match(await run(program, words), /^# pass [1-9]\d*\n# fail 0$/m);
+    assert.match(await run(process.execPath, words, { env }), /^# pass [1-9]\d*\n# fail 0$/m);
   });
 }
