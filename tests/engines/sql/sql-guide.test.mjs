@@ -4,15 +4,25 @@ import { access, mkdir, readFile, symlink } from 'node:fs/promises';
 import path from 'node:path';
 import { after, test } from 'node:test';
 
-import { exampleModules, unrunExamples } from '../../lib/manual/manual.mjs';
+import { examplesOf, withChecks } from '../../lib/manual/examples.mjs';
+import { exampleModules, textOf, unrunExamples } from '../../lib/manual/manual.mjs';
 import { inRoot, makeProject, run, write } from '../../lib/projects/project.mjs';
 import { Postgres, project as apps } from '../../lib/servers/postgres.mjs';
 import { LONG_TIMEOUT_MS } from '../../lib/wait.mjs';
 
 const PAGE = 'distributed/sql.md';
+const EXPECT = JSON.stringify(import.meta.resolve('../../lib/manual/expect.mjs'));
 
-const [builtIn, withOpen, onPostgres] = (await exampleModules(PAGE)).map(({ code }) => code);
-const shutDown = (await unrunExamples(PAGE))[3].code;
+/** Resolves with the first example of a page or a section that uses `sqliteEngine`, as a module. */
+async function sqliteExample(place) {
+  const examples = examplesOf(await textOf(place));
+  const { code } = examples.find((example) => example.code.includes('sqliteEngine('));
+  return `import { expectThrow, expectValue } from ${EXPECT};\n${withChecks(code, 'js')}`;
+}
+
+const builtIn = await sqliteExample(PAGE);
+const [withOpen, onPostgres] = (await exampleModules(PAGE)).map(({ code }) => code);
+const shutDown = (await unrunExamples(PAGE))[2].code;
 
 const project = await makeProject('sql-guide');
 for (const name of ['better-sqlite3', 'pg']) {
@@ -65,13 +75,13 @@ test("postgresEngine works for a role without CREATE after the guide's statement
 });
 
 test('the example of docs/caching/testing.md on SQLite gives what it says', async () => {
-  const [{ code }] = await exampleModules('caching/testing.md#Testing without Redis');
+  const code = await sqliteExample('caching/testing.md#Testing without Redis');
   await runScript('testing', code);
 });
 
 for (const place of ['overview.md#Conditional writes', 'serialization.md#Large values']) {
   test(`the example of ${place} on SQLite gives what it says`, async () => {
-    const [{ code }] = await exampleModules(`distributed/${place}`);
+    const code = await sqliteExample(`distributed/${place}`);
     await runScript(place.split('.')[0], code.replace("'10s'", LONG_TIMEOUT_MS));
   });
 }
