@@ -55,8 +55,12 @@ for (const library of librariesOf('server')) {
       assert.equal(await server.ask('-n', '2', 'EXISTS', `${prefix}k`), '1');
       await client.select(3);
       assert.equal(await cache.get('k'), 1);
+      const reconnected = new Promise((resolve) => client.once('ready', resolve));
       lines[0].disconnect();
       assert.equal(await cache.get('k'), 1);
+      // iovalkey selects the database again, and leaves it unhandled if the client ends meanwhile.
+      await reconnected;
+      await client.ping();
     });
 
     test('the cache goes on after the client has quit', async (t) => {
