@@ -143,7 +143,7 @@ export class Entries<K, V> {
       const ttl = options?.ttl === undefined ? cache.ttl : options.ttl;
       const ages = this.ages ?? (ttl === 0 ? undefined : this.#trackAges());
       const keepsTtl = before !== undefined && (options?.noUpdateTTL ?? cache.noUpdateTTL);
-      if (!keepsTtl) {
+      if (!keepsTtl || this.isStale(slot)) {
         ages?.begin(slot, ttl || 0, options?.start);
       }
       if (options?.status ?? this.callbacks) {
@@ -364,7 +364,7 @@ class Ages {
     }
     spans[2 * slot] = ttl === 0 ? 0 : (start ?? this.#exactNow());
     spans[2 * slot + 1] = ttl;
-    this.setTimer(slot, ttl);
+    this.setTimer(slot, ttl, start);
   }
 
   /** Restarts the TTL of `slot`, if it has one. */
@@ -404,11 +404,12 @@ class Ages {
     }
   }
 
-  /** Replaces the timer of `slot` by one for `ttl`, or by none if that is 0. */
-  setTimer(slot: number, ttl: number): void {
+  /** Replaces the timer of `slot` by one for `ttl` from `start` or now, or by none if `ttl` is 0. */
+  setTimer(slot: number, ttl: number, start?: number): void {
     if (this.purge !== undefined) {
+      const age = start === undefined ? 0 : this.#perf.now() - start;
       this.#clearTimers[slot]?.();
-      this.#clearTimers[slot] = ttl === 0 ? undefined : this.#wait(slot, ttl);
+      this.#clearTimers[slot] = ttl === 0 ? undefined : this.#wait(slot, Math.max(0, ttl - age));
     }
   }
 

@@ -171,7 +171,11 @@ class Fetch<K, V, FC> extends Pending<V> {
       const given = call();
       // Read only now, because `fetchMethod` has started and may have changed its options.
       if (options.staleFetchTimeout && this.stale !== undefined) {
-        timer = setTimeout(leave, Math.min(options.staleFetchTimeout, DELAY_MAX_MS), 'timeout');
+        const timeOut = (): void => {
+          // The stale value may have been purged meanwhile.
+          if (this.stale !== undefined) leave('timeout');
+        };
+        timer = setTimeout(timeOut, Math.min(options.staleFetchTimeout, DELAY_MAX_MS));
         unref(timer);
       }
       signal.addEventListener('abort', abort);
@@ -196,8 +200,15 @@ class Fetch<K, V, FC> extends Pending<V> {
     if (value === undefined) {
       this.#release(true);
     } else if (this.#slot() !== undefined) {
-      this.#report({ fetchUpdated: true, value });
-      this.#entries.set(this.#key, value, this.#options, this);
+      this.#report({ value });
+      try {
+        this.#entries.set(this.#key, value, this.#options, this);
+        if (!this.#options.status?.maxEntrySizeExceeded) this.#report({ fetchUpdated: true });
+      } catch (error) {
+        // Otherwise the key would reject forever. After a late result, no caller is left to tell.
+        this.#release();
+        if (!this.#late) throw error;
+      }
     }
   }
 
