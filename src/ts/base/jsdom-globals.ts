@@ -18,7 +18,7 @@ const scope = globalThis as Partial<Pick<typeof globalThis, Hidden>> & {
 
 const builtin = (name: string): unknown => scope.process?.getBuiltinModule?.(name);
 
-const coders = /* @__PURE__ */ (() =>
+const coders = /* @__PURE__ */ ((): unknown =>
   scope.TextDecoder ? scope : (builtin('util') ?? scope))() as typeof globalThis;
 
 export const TextDecoder = /* @__PURE__ */ (() => coders.TextDecoder)();

@@ -71,7 +71,7 @@ function keeping(isKept: (cookie: string) => boolean): CookieFilter {
 }
 
 /** Whether Express has handed Node's request on to another framework. */
-export const isFromExpress = (request: unknown): boolean => 'app' in Object(request);
+export const isFromExpress = (request: unknown): boolean => 'app' in (Object(request) as object);
 
 /** Returns the error for a `keepCookies` that runs too late. */
 export function notFirst(): Error {
