@@ -28,7 +28,7 @@ export async function startWorkers(file) {
       exports: name === owner ? { CacheRows: { type: 'durable-object', storage: 'sqlite' } } : {},
     },
   }));
-  const miniflare = new Miniflare({ cf: false, workers });
+  const miniflare = new Miniflare({ cf: false, enableDevRegistry: false, workers });
   const isolates = await Promise.all(NAMES.map((name) => miniflare.getWorker(name)));
   return {
     fetch: (isolate, path, init) => isolates[isolate].fetch(`http://localhost${path}`, init),

@@ -160,7 +160,7 @@ test('three Durable Objects are a cluster', async (t) => {
     },
     exports: { Node: { type: 'durable-object', storage: 'sqlite' } },
   };
-  const miniflare = new Miniflare({ cf: false, workers: [{ config }] });
+  const miniflare = new Miniflare({ cf: false, enableDevRegistry: false, workers: [{ config }] });
   t.after(() => miniflare.dispose());
   const { host } = await miniflare.ready;
   await roundTrip(t, [`${host}/a`, `${host}/b`, `${host}/c`]);

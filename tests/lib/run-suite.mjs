@@ -6,10 +6,10 @@ import process from 'node:process';
 import { fileURLToPath } from 'node:url';
 
 /** Resolves when the file at the URL `file` has passed with `ONLY_BACKEND=backend`. */
-export async function runSuite(t, node, file, backend) {
+export async function runSuite(t, file, backend) {
   const env = { ...process.env, ONLY_BACKEND: backend, NODE_TEST_CONTEXT: undefined };
   const words = ['--test-reporter=tap', fileURLToPath(file)];
-  const child = spawn(node, words, { env, stdio: ['ignore', 'pipe', 'pipe'] });
+  const child = spawn(process.execPath, words, { env, stdio: ['ignore', 'pipe', 'pipe'] });
   let output = '';
   for (const stream of [child.stdout, child.stderr]) stream.on('data', (text) => (output += text));
   const [code] = await once(child, 'close');

@@ -148,7 +148,7 @@ row({ runtime: 'miniflare', version: cloudflare, by: '`import`, bundled by esbui
   };
   const manifest = { mainModule: 'app.js', modules };
   const config = { name: 'app', compatibilityDate: TODAY, manifest };
-  const miniflare = new Miniflare({ cf: false, workers: [{ config }] });
+  const miniflare = new Miniflare({ cf: false, enableDevRegistry: false, workers: [{ config }] });
   try {
     const answer = await miniflare.dispatchFetch('http://localhost/');
     assert.deepEqual(await answer.json(), EXPECTED);

@@ -11,7 +11,7 @@ import { cacheOn, LOAD } from '../lib/sql-rules.mjs';
 import { SUITES } from '../lib/suites.mjs';
 
 for (const file of SUITES) {
-  test(file, (t) => runSuite(t, process.execPath, new URL(file, import.meta.url), 'pgbouncer'));
+  test(file, (t) => runSuite(t, new URL(file, import.meta.url), 'pgbouncer'));
 }
 
 test('a wrong password is not hidden, and no setting stays in a session', async (t) => {

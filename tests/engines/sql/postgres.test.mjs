@@ -292,7 +292,7 @@ for (const maxConnections of [1, 10]) {
   for (const suite of longer([], ['guarantees', 'shared-model'])) {
     const file = new URL(`../all-backends/${suite}.test.mjs`, import.meta.url);
     test(`maxConnections: the races of ${suite} pass with ${maxConnections}`, (t) =>
-      runSuite(t, process.execPath, file, `postgres-${maxConnections}`));
+      runSuite(t, file, `postgres-${maxConnections}`));
   }
 }
 

@@ -23,7 +23,6 @@ const WITHOUT_SEARCHES = ALL_SUITES.filter((file) => !/shared-|swarm/.test(file)
 
 for (const client of longer(['node:sqlite'], Object.keys(OPENERS))) {
   for (const file of longer(WITHOUT_SEARCHES, ALL_SUITES)) {
-    test(`${file} with ${client}`, (t) =>
-      runSuite(t, process.execPath, new URL(file, import.meta.url), client));
+    test(`${file} with ${client}`, (t) => runSuite(t, new URL(file, import.meta.url), client));
   }
 }

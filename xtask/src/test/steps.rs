@@ -614,6 +614,7 @@ pub(super) const SOAK_FILES: &[&str] = &[
     "engines/nats/nats-cluster",
     "engines/redis/outages",
     "engines/redis/redis-reshard",
+    "engines/sql/sqlite-outages",
     "node/soak",
     // The examples and the playground. The demo and `readme` run some in CI.
     "browser/cluster-examples",
