@@ -10,8 +10,6 @@ import { figure, printHead, printTable, quotient } from '../lib/report.mjs';
 import { median } from '../lib/statistics.mjs';
 
 const project = path.join(root, 'target/bench/sql');
-/** Keyv 6 and `node:sqlite` need a newer Node than the oldest that the package supports. */
-const NODE = path.join(root, 'node_modules/node-24/bin/node');
 
 const ABOUT = `Microseconds of CPU time of the client's process for a call. Calls are made
 one at a time, unless a row says otherwise.`;
@@ -89,8 +87,7 @@ async function withApps(settings, work) {
   try {
     // Start them sequentially, because the rivals fail if two processes create the same table.
     for (const one of settings) {
-      const options = { execPath: NODE, execArgv: ['--no-warnings'] };
-      const child = fork(path.join(project, 'app.mjs'), [JSON.stringify(one)], options);
+      const child = fork(path.join(project, 'app.mjs'), [JSON.stringify(one)]);
       children.push(child);
       const ended = once(child, 'exit');
       const fail = () => Promise.reject(new Error(`${one.who} has ended`));
@@ -178,7 +175,7 @@ const fillSqlite = (place) => (table, rows) => {
     SELECT CAST('row ' || n AS BLOB), version, expires, used + n, value FROM ${table}, numbers;
     PRAGMA wal_checkpoint(TRUNCATE)`;
   const code = 'new (require("node:sqlite").DatabaseSync)(process.argv[1]).exec(process.argv[2])';
-  execFileSync(NODE, ['--no-warnings', '--eval', code, `${place}-tidecache.db`, sql]);
+  execFileSync(process.execPath, ['--eval', code, `${place}-tidecache.db`, sql]);
 };
 
 /** Measures a whole process that adds one vector to a large file. */
@@ -186,7 +183,7 @@ function measureScript(where, rounds) {
   const script = path.join(root, 'benches/js/sql/vectors.mjs');
   const add = (from, to) => {
     const words = [script, JSON.stringify({ from, to, ...where })];
-    return JSON.parse(execFileSync(NODE, ['--no-warnings', ...words], { encoding: 'utf8' }));
+    return JSON.parse(execFileSync(process.execPath, words, { encoding: 'utf8' }));
   };
   add(0, VECTORS);
   const runs = Array.from({ length: rounds }, (_, at) => add(VECTORS + at, VECTORS + at + 1));
