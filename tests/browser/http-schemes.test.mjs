@@ -66,7 +66,8 @@ test('an extension stores, shares, precaches and purges responses', async (t) =>
   });
   const url = await startCounter(t);
   const popup = await browser.newPage();
-  await popup.goto(`chrome-extension://${await browser.installExtension(folder)}/popup.html`);
+  const { id } = await browser.installExtension(folder);
+  await popup.goto(`chrome-extension://${id}/popup.html`);
   await popup.evaluate(async () => void (await navigator.serviceWorker.ready));
   const inWorker = (...steps) =>
     popup.evaluate((data) => self.chrome.runtime.sendMessage(data), [url, ...steps]);

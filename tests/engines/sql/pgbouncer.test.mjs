@@ -1,6 +1,5 @@
 /** `postgresEngine` behind a real PgBouncer in transaction mode. `soak matrix` runs it. */
 import assert from 'node:assert/strict';
-import process from 'node:process';
 import { test } from 'node:test';
 
 import { postgresEngine } from '../../../pkg/postgres.js';

@@ -2,7 +2,6 @@
 import assert from 'node:assert/strict';
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { randomBytes } from 'node:crypto';
-import process from 'node:process';
 import { after, test } from 'node:test';
 import { inspect } from 'node:util';
 

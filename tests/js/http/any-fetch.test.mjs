@@ -235,7 +235,7 @@ test('the referrer is sent as with fetch, also beside an option that Request lac
   const origin = await startOrigin(t, ({ headers }, response) => {
     reply(response, { 'cache-control': 'no-store' }, String(headers.referer));
   });
-  // Applications pass `priority` or `dispatcher`; `window` is one that every Node knows.
+  // Applications pass `priority` or `dispatcher`; `window` is one that Node knows.
   const init = { referrer: 'http://a.test/page', referrerPolicy: 'origin', window: null };
   for (const send of [fetch, createCache().fetch(fetch)]) {
     assert.equal(await (await send(origin.url, init)).text(), 'http://a.test/');
@@ -245,7 +245,7 @@ test('the referrer is sent as with fetch, also beside an option that Request lac
   assert.equal(await (await byStrategy(origin.url, { window })).text(), 'http://a.test/');
 });
 
-test('a referrer is sent also without another option, which Node 24 would drop', async (t) => {
+test('a referrer is sent also without another option, which Node would drop', async (t) => {
   const origin = await startOrigin(t, ({ headers }, response) => {
     reply(response, { 'cache-control': 'no-store' }, String(headers.referer));
   });
