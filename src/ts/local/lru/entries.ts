@@ -404,7 +404,7 @@ class Ages {
     }
   }
 
-  /** Replaces the timer of `slot` by one for `ttl` from `start` or now, or by none if `ttl` is 0. */
+  /** Replaces the timer of `slot` by one for `ttl` since `start`, or by none if `ttl` is 0. */
   setTimer(slot: number, ttl: number, start?: number): void {
     if (this.purge !== undefined) {
       const age = start === undefined ? 0 : this.#perf.now() - start;
