@@ -12,8 +12,8 @@ use futures::future::{Either, join, select};
 use redis::aio::{ConnectionLike, MultiplexedConnection};
 use redis::io::tcp::TcpSettings;
 use redis::{
-    AsyncConnectionConfig, Client, Cmd, ConnectionAddr, IntoConnectionInfo, RedisConnectionInfo,
-    RedisError, TlsCertificates, Value, cmd, pipe,
+    AsyncConnectionConfig, Client, Cmd, ConnectionAddr, ErrorKind, IntoConnectionInfo,
+    RedisConnectionInfo, RedisError, TlsCertificates, Value, cmd, pipe,
 };
 use tokio::sync::{Notify, SetOnce};
 use tokio::time::error::Elapsed;
@@ -381,7 +381,10 @@ impl From<RedisError> for RedisFailure {
             let (host, port) = server.rsplit_once(':')?;
             Some((host.into(), port.parse().ok()?))
         });
-        let text = error.to_string();
+        let text = match error.kind() {
+            ErrorKind::AuthenticationFailed => format!("Password authentication failed: {error}"),
+            _ => error.to_string(),
+        };
         // The reply to an unknown or renamed command repeats its key and its value.
         let text = text.split(", with args beginning with").next().unwrap_or_default().into();
         Self { code: error.code().map(Into::into), text, is_lost, redirection }
