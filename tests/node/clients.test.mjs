@@ -87,18 +87,25 @@ test('node-redis, in RESP2 and RESP3', () =>
     }
   }));
 
-test('@upstash/redis', () =>
-  withNative({ env }, async (native) => {
-    const redis = new Upstash({ url: native.http, token: TOKEN, enableTelemetry: false });
-    assert.equal(await redis.set('k', { ünï: [1, 'zwei'] }, { ex: 3600 }), 'OK');
-    assert.deepEqual(await redis.get('k'), { ünï: [1, 'zwei'] });
-    assert.equal(await redis.get('none'), null);
-    assert.deepEqual(await redis.mget('k', 'none'), [{ ünï: [1, 'zwei'] }, null]);
-    const seconds = await redis.ttl('k');
-    assert.ok(seconds > 3000 && seconds <= 3600, `${seconds}`);
-    const piped = await redis.pipeline().set('a', 'text').get('a').del('a').exec();
-    assert.deepEqual(piped, ['OK', 'text', 1]);
-    assert.deepEqual(await redis.multi().set('b', 5).get('b').exec(), ['OK', 5]);
-    const wrong = new Upstash({ url: native.http, token: 'wrong', enableTelemetry: false });
-    await assert.rejects(wrong.get('k'), /Unauthorized/);
-  }));
+for (const responseEncoding of [false, 'base64']) {
+  test(`@upstash/redis with responseEncoding: ${responseEncoding}`, () =>
+    withNative({ env }, async (native) => {
+      const redis = new Upstash({
+        url: native.http,
+        token: TOKEN,
+        enableTelemetry: false,
+        responseEncoding,
+      });
+      assert.equal(await redis.set('k', { ünï: [1, 'zwei'] }, { ex: 3600 }), 'OK');
+      assert.deepEqual(await redis.get('k'), { ünï: [1, 'zwei'] });
+      assert.equal(await redis.get('none'), null);
+      assert.deepEqual(await redis.mget('k', 'none'), [{ ünï: [1, 'zwei'] }, null]);
+      const seconds = await redis.ttl('k');
+      assert.ok(seconds > 3000 && seconds <= 3600, `${seconds}`);
+      const piped = await redis.pipeline().set('a', 'text').get('a').del('a').exec();
+      assert.deepEqual(piped, ['OK', 'text', 1]);
+      assert.deepEqual(await redis.multi().set('b', 5).get('b').exec(), ['OK', 5]);
+      const wrong = new Upstash({ url: native.http, token: 'wrong', enableTelemetry: false });
+      await assert.rejects(wrong.get('k'), /Unauthorized/);
+    }));
+}

@@ -327,7 +327,7 @@ test('CORS allows the headers of @upstash/redis', () =>
     await once(server.listen(0, '127.0.0.1'), 'listening');
     try {
       const url = `http://127.0.0.1:${server.address().port}`;
-      await new Redis({ url, token: 'any' }).get('k');
+      await new Redis({ url, token: 'any', responseEncoding: 'base64' }).get('k');
     } finally {
       server.close();
     }

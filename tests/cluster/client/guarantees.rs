@@ -323,7 +323,7 @@ async fn entries_are_stored_and_removed(cache: &Client, other: &Client) {
     assert_eq!(other.get_many::<String>(keys).await, Ok(vec![None; 5]));
     let large = "x".repeat(1_040_000);
     cache.set("large", &large).await.unwrap();
-    assert!(text(cache, "large").await == Some(large));
+    assert!(text(cache, "large").await.is_some_and(|found| found == large));
     let refused = cache.set("large", &"x".repeat(2 << 20)).await;
     assert_matches!(refused, Err(ClientError::ValueTooLarge { .. }));
 }

@@ -254,7 +254,7 @@ async fn javascript_copies_json_far_dates_and_every_typed_array_for_rust() {
     let value =
         json!({ "text": "\"\\\n\u{1}<\u{2028}😀", "numbers": [0.1, 1e20, -7], "__proto__": 1 });
     plain.set("json", &value).await.unwrap();
-    let far = Duration::from_secs(8_640_000_000_000);
+    let far = Duration::from_hours(100_000_000 * 24);
     let dates = [UNIX_EPOCH - far, UNIX_EPOCH + far, UNIX_EPOCH + Duration::new(1, 999_999_999)];
     cache.set("dates", &dates.map(JsDate)).await.unwrap();
     let script = "const options = { nodes: urls, WebSocket, timeout: '1m' };

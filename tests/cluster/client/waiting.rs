@@ -231,7 +231,10 @@ async fn after_the_panic_of_a_loader_a_waiting_call_loads() {
     let nodes = [Node::start(&[])];
     let (cache, may_end) = (connected(options(&nodes)).await, Arc::new(SetOnce::new()));
     let (clone, ends) = (cache.clone(), Arc::clone(&may_end));
-    let load = async move { if *ends.wait().await { panic!("of the loader") } else { 1 } };
+    let load = async move {
+        assert!(!*ends.wait().await, "of the loader");
+        1
+    };
     let first = tokio::spawn(async move { clone.get_or_load("k", load).await });
     until("the load runs", async || cache.stats().loads == 1).await;
     let mut second = Box::pin(cache.get_or_load("k", async { 2 }));
