@@ -229,7 +229,7 @@ async fn a_load_is_dropped_with_the_last_call_that_waits_for_it() {
 #[tokio::test]
 async fn after_the_panic_of_a_loader_a_waiting_call_loads() {
     let nodes = [Node::start(&[])];
-    let (cache, may_end) = (connected(options(&nodes)).await, Arc::new(SetOnce::new()));
+    let (cache, may_end) = (connected(options(&nodes)).await, Arc::new(SetOnce::<bool>::new()));
     let (clone, ends) = (cache.clone(), Arc::clone(&may_end));
     let load = async move {
         assert!(!*ends.wait().await, "of the loader");
