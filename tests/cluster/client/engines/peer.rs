@@ -38,7 +38,10 @@ impl Peer {
     /// Runs `code` in the peer as the body of an async JavaScript function, and returns its result.
     pub(crate) fn run(&mut self, code: &str) -> Value {
         let mut line = String::new();
-        writeln!(self.child.stdin.as_ref().expect("a pipe"), "{}", Value::from(code)).unwrap();
+        // Node's `readline` also ends a line at these two characters.
+        let json = Value::from(code).to_string();
+        let json = json.replace('\u{2028}', "\\u2028").replace('\u{2029}', "\\u2029");
+        writeln!(self.child.stdin.as_ref().expect("a pipe"), "{json}").unwrap();
         block_in_place(|| self.answers.read_line(&mut line)).unwrap();
         let mut answer: Value = serde_json::from_str(&line).expect("the peer answers");
         assert!(answer["error"].is_null(), "{code}: {}", answer["error"]);
