@@ -10,7 +10,7 @@ import { LIBRARIES } from '../../lib/servers/redis-clients.mjs';
 import { interceptCommands, recordCommands } from '../../lib/servers/redis-commands.mjs';
 import { PROGRAMS, RedisServers } from '../../lib/servers/redis-servers.mjs';
 import { LeaseTimer, lengthenLeases } from '../../lib/time/leases.mjs';
-import { ENDLESS_TIMEOUT_MS, letTimePass, until } from '../../lib/wait.mjs';
+import { ENDLESS_TIMEOUT_MS, until } from '../../lib/wait.mjs';
 import { letOthersAsk, newCache } from '../lib/caches.mjs';
 
 function open(t, { client, end }) {
@@ -130,9 +130,11 @@ test("with 'load', a slow, failed lease request counts towards the call's timeou
   });
   await cache.connect();
   const how = { whenUnavailable: 'load', staleIfError: '1m', timeout: ENDLESS_TIMEOUT_MS };
-  // A timeout that has already passed fires before this timer.
-  const loader = () => letTimePass(5).then(() => 'loaded');
+  // Only a timeout that has already passed can end this call.
+  const { promise, resolve } = Promise.withResolvers();
+  const loader = () => promise;
   await assert.rejects(cache.getOrSet('k', loader, how), { code: 'ERR_CACHE_LOAD_TIMEOUT' });
+  resolve('loaded');
 });
 
 test('getOrSet stores a tagged value without a TTL', async (t) => {
