@@ -46,7 +46,7 @@ async function lostAfter(library, name) {
   return lost;
 }
 
-// Version 3 no longer has `AsyncHooksContextManager`, for which src/ts/base/platform.ts has code.
+// Only version 2 has `AsyncHooksContextManager`, for which src/ts/base/platform.ts has code.
 await write(project, {
   'traces.mjs': `const lostAfter = ${lostAfter};
     const older = await lostAfter('context-async-hooks2', 'AsyncHooksContextManager');

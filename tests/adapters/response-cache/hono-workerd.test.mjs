@@ -142,14 +142,19 @@ test('others get a stale response while one request refreshes it, even if its cl
   await reached('stored', stored + 2);
 });
 
-test('a request gets the response of another whose client has left', async () => {
-  const page = '/page?control=max-age=600';
-  const { calls } = await state();
+/** Requests `page`, and leaves when the handler has begun its next call after `calls`. */
+async function askAndLeave(page, calls) {
   const leaving = new AbortController();
   const first = fetch(new URL(page, base), { signal: leaving.signal });
   await reached('calls', calls + 1);
   leaving.abort();
   await assert.rejects(first, { name: 'AbortError' });
+}
+
+test('a request gets the response of another whose client has left', async () => {
+  const page = '/page?control=max-age=600';
+  const { calls } = await state();
+  await askAndLeave(page, calls);
   const second = read(page);
   await release();
   assert.equal(await second, `call ${calls + 1}`);
@@ -170,11 +175,7 @@ test('a stream is stored if its client stays', async () => {
 test('a stream ends when its client has left, and the next request runs the handler', async () => {
   const page = '/stream?control=max-age=601';
   const { calls, cancels, stored } = await state();
-  const leaving = new AbortController();
-  const first = fetch(new URL(page, base), { signal: leaving.signal });
-  await reached('calls', calls + 1);
-  leaving.abort();
-  await assert.rejects(first, { name: 'AbortError' });
+  await askAndLeave(page, calls);
   const second = read(page);
   await release();
   await reached('cancels', cancels + 1);

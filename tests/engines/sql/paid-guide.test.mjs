@@ -53,7 +53,7 @@ async function start(t, ...changes) {
   let code = GUIDE;
   const patience = ["timeout: '10s',", `timeout: ${LONG_TIMEOUT_MS},`];
   for (const [before, instead] of [patience, ...changes]) {
-    assert.ok(code.includes(before), `the guide no longer has ${before}`);
+    assert.ok(code.includes(before), `the guide lacks ${before}`);
     code = code.replace(before, instead);
   }
   code = code.replace("timeout: '30s'", `timeout: ${LONG_TIMEOUT_MS}`);
