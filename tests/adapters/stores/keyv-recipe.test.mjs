@@ -1,4 +1,4 @@
-/** The manual's recipe for cache-manager, with the version of Keyv that the manual installs. */
+/** The manual's recipe for cache-manager, with the newest Keyv. */
 import assert from 'node:assert/strict';
 import path from 'node:path';
 import test from 'node:test';
@@ -14,10 +14,8 @@ const { createCache } = await load('cache-manager');
 test("cache-manager's wrap loads once with the recipe, and returns the whole value", async (t) => {
   const warn = t.mock.method(console, 'warn');
   const page = await textOf('adapters/keyv-unstorage-apollo.md');
-  // Without a version, npm installs the newest.
-  const installed = /npm install [^`\n]*\bkeyv@5\b/.test(page) ? 'keyv' : 'keyv6';
   const { code } = examplesOf(page).find((example) => example.code.includes('new Keyv('));
-  const recipe = `${code.replace("from 'keyv'", `from '${installed}'`)}\nexport { keyv };`;
+  const recipe = `${code.replace("from 'keyv'", "from 'keyv6'")}\nexport { keyv };`;
   await write(project, { 'keyv-recipe.mjs': recipe });
   const { keyv } = await import(pathToFileURL(path.join(project, 'keyv-recipe.mjs')));
 
