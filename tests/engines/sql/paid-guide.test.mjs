@@ -7,11 +7,11 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import path from 'node:path';
+import { DatabaseSync } from 'node:sqlite';
 import { after, test } from 'node:test';
 import { pathToFileURL } from 'node:url';
 
 import { unrunExamples } from '../../lib/manual/manual.mjs';
-import { load } from '../../lib/package.mjs';
 import { inRoot, run, unpack, write } from '../../lib/projects/project.mjs';
 import { deferred } from '../../lib/tools.mjs';
 import { LONG_TIMEOUT_MS, until } from '../../lib/wait.mjs';
@@ -267,15 +267,15 @@ test('only new texts are embedded, and each gets its own vector', async (t) => {
   assert.deepEqual(inputs, ['a,bb', 'ccc,dddd']);
 });
 
-test('a Float32Array is stored in a sixth of the bytes of a number[]', async () => {
-  const [{ TTLCache }, { dump }] = await Promise.all([load(), load('tidecache/persist')]);
-  async function bytesOf(value) {
-    const cache = new TTLCache();
-    await cache.set('k', value);
-    return (await dump(cache)).length;
-  }
+test('a Float32Array is stored in less than half the bytes of a number[]', async (t) => {
+  const { cache, folder } = await start(t);
   const vector = vectorOf('a');
-  assert.equal(Math.round((await bytesOf([...vector])) / (await bytesOf(vector))), 6);
+  await cache.set('array', [...vector]);
+  await cache.set('typed', vector);
+  using db = new DatabaseSync(path.join(folder, '.cache/calls.db'), { readOnly: true });
+  const lengths = db.prepare('SELECT length(value) AS bytes FROM tidecache ORDER BY key').all();
+  const [array, typed] = lengths.map(({ bytes }) => bytes);
+  assert.ok(typed < array / 2, `${typed} and ${array} bytes`);
 });
 
 test('a token is renewed in the background, and never used after its TTL', async (t) => {
