@@ -93,8 +93,9 @@ export class CacheOnly extends Strategy {
  * Follows the headers of the responses, by RFC 9111. The default strategy. A 404 or 410 removes a
  * stale response, except in a shared cache if it is `private` or its request has `Authorization`.
  * On a server without `shared`, a 401 or 403 removes the stale response of that caller, as it does
- * under any strategy. A 429, and a redirect that is not stored, leave it in the cache. A 206
- * removes other versions of its file.
+ * under any strategy. With `shared` and in `responseCache`, it stays, because these statuses may
+ * concern only one client. A 429 leaves it in the cache, and so does a redirect that is not stored,
+ * except in `responseCache`. A 206 removes other versions of its file.
  *
  * A redirected response is never fresh. It is served after a 304 from the same final URL, or when
  * the origin fails, and only with `redirect: 'follow'`. A redirect that adds a query, such as a

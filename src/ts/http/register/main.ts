@@ -24,7 +24,10 @@ export type UpdateCallback = (apply: () => void) => void;
 
 /** The options of `register`. */
 export interface RegisterOptions {
-  /** Called when a new version is ready. Without it, a new version waits until all tabs close. */
+  /**
+   * Called when a new version is ready. Without it, a new version waits until all tabs close. With
+   * a generated worker, a reload of the only tab is enough, except in Safari.
+   */
   readonly onUpdate?: UpdateCallback | undefined;
   /** Called if the browser rejects the registration. @defaultValue a warning on the console */
   readonly onError?: ((error: unknown) => void) | undefined;

@@ -10,6 +10,9 @@ import { checkOpaque, MAX_BYTES, readStrategy, STRATEGY_NAMES } from '../storage
 /**
  * A route of a generated worker, with the options of its strategy. A function as `match`, plugins
  * and `HttpSemantics` need your own worker.
+ *
+ * The cache of these routes has the `name` `'-'`. To remove responses, a page calls `purge` on
+ * `createCache({ name: '-' })`, from `tidecache/http/lite`.
  */
 export interface WorkerRoute extends Omit<StrategyOptions, 'plugins'> {
   /**
