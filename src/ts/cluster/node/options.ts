@@ -45,6 +45,7 @@ export interface CacheNodeOptions {
   evictionPolicy?: EvictionPolicy;
   /**
    * The maximum TTL of an entry: milliseconds, or a string such as `'7d'`. It cannot be `Infinity`.
+   * To raise it, set it on all nodes and in the clients.
    * @defaultValue `'24h'`
    */
   maxTtl?: Duration;
