@@ -272,3 +272,22 @@ test('setUser: on a server it does nothing', async () => {
   const { setUser } = createRequire(`${project}/`)('tidecache/register');
   assert.equal(await setUser('ada'), undefined);
 });
+
+test("purge in a page removes a generated worker's responses, with any user", async (t) => {
+  const { tab, get, offline, setUser } = await visit(t, generated);
+  const purge = (prefix) =>
+    tab.evaluate(async (prefix) => {
+      const { createCache } = await import('/package/http-lite.js');
+      await createCache({ name: '-' }).purge({ prefix });
+    }, prefix);
+  for (const user of [null, 'ada']) {
+    await setUser(user);
+    const urls = ['orders', 'teas'].map((name) => `/api/${name}?cache-control=public,no-cache`);
+    for (const url of urls) {
+      await get(url);
+      assert.equal(await offline(url), 'Ada');
+    }
+    await purge('/api/orders');
+    assert.deepEqual([await offline(urls[0]), await offline(urls[1])], ['failed', 'Ada']);
+  }
+});
