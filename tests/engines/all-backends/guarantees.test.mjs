@@ -501,6 +501,38 @@ rule('an aborted signal ends the waiting, and close ends the cache', async ({ ca
   await cache.close();
 });
 
+rule('close lets running writes and removals finish', async ({ caches, open, isEngine }) => {
+  const [cache, other] = await caches(2);
+  // More keys than a batch sends at a time, and more bytes than a socket takes at once.
+  const keys = Array.from({ length: 70 }, (_, at) => `k${at}`);
+  const entries = (prefix, value) => keys.map((key) => [prefix + key, value]);
+  const large = 'x'.repeat(50_000);
+  await other.setMany([...entries('gone:', 'old'), ['deleted', 'old'], ['expired', 'old']]);
+  await other.set('tagged', 'old', { tags: ['t'] });
+  await other.namespace('cleared').set('k', 'old');
+  await outlastClocks(isEngine);
+  const unconnected = open();
+  const calls = [
+    cache.deleteMany(keys.map((key) => `gone:${key}`)),
+    cache.setMany(entries('new:', 'new')),
+    ...keys.slice(0, 10).map((key) => cache.set(key, large)),
+    cache.namespace('part').set('k', 'new', { tags: ['u'] }),
+    cache.delete('deleted'),
+    cache.expire('expired'),
+    cache.invalidateTags('t'),
+    cache.namespace('cleared').clear(),
+    unconnected.set('first', 'new'),
+  ];
+  await Promise.all([...calls, cache.close(), unconnected.close()]);
+  const valuesOf = async (names) => new Set((await other.getMany(names)).values());
+  const gone = [...keys.map((key) => `gone:${key}`), 'deleted', 'expired', 'tagged'];
+  assert.deepEqual(await valuesOf(gone), new Set([undefined]));
+  assert.deepEqual(await valuesOf([...keys.map((key) => `new:${key}`), 'first']), new Set(['new']));
+  assert.deepEqual(await valuesOf(keys.slice(0, 10)), new Set([large]));
+  assert.equal(await other.namespace('part').get('k'), 'new');
+  assert.equal(await other.namespace('cleared').get('k'), undefined);
+});
+
 rule(
   'an engine stores entries without a TTL, and rejects the options for nodes',
   async ({ hasToken, open, caches }) => {

@@ -78,13 +78,6 @@ for (const [name, library] of Object.entries(LIBRARIES)) {
   });
 }
 
-test('ioredis: close() does not drop the sets of its turn', async (t) => {
-  const { cache, writes } = await open(t, LIBRARIES.ioredis);
-  await Promise.allSettled([setAll(cache, 'abc'), cache.close()]);
-  await until('Redis has the keys', async () => (await plain.ask('EXISTS', 'p:b', 'p:c')) === '2');
-  assert.deepEqual(writes, ['UNLINK 1', 'SET', 'UNLINK 2', 'SET', 'SET']);
-});
-
 // These come last, because the cluster takes a while to form.
 for (const [name, library] of Object.entries(LIBRARIES)) {
   test(`${name}: a cluster behind one address gets one UNLINK for each set`, async (t) => {

@@ -224,6 +224,31 @@ test('a retried delete does not settle one that was queued after it', async ({ o
   assert.equal(await other.has('k'), false);
 });
 
+for (const [name, change] of Object.entries(CHANGES)) {
+  test(`close retries a running ${name} that then fails`, async ({ open, other }) => {
+    const network = await open();
+    const { cache } = network;
+    await partOf(other).set('k', 'old', TAGGED);
+    await elapse(1000);
+    network.pause();
+    const running = change(partOf(cache), cache);
+    const closing = cache.close();
+    await running;
+    network.resume();
+    await closing;
+    assert.equal(await partOf(other).getEntry('k', { allowStale: true }), undefined);
+  });
+}
+
+test('close waits five seconds in all for a delete and its retry', async ({ open, logged }) => {
+  const network = await open({ timeout: '3s' });
+  network.pause();
+  const deleting = network.cache.delete('a');
+  assert.equal(await timeOf(() => network.cache.close()), 5000);
+  assert.equal(await deleting, false);
+  assert.match(logged.at(-1).message, /lost/);
+});
+
 test('close retries for five seconds, and reports the rest', async ({ open, other, logged }) => {
   const [back, away] = [await open(), await open()];
   await other.setMany({ a: 1, b: 2 });
