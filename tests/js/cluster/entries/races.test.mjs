@@ -73,6 +73,28 @@ test('close at any moment ends all calls, and nothing is logged', async (world) 
   }
 });
 
+test('close at any moment lets a write finish, and leaves no load and no lease', async (world) => {
+  for (const ms of MOMENTS) {
+    const how = { tags: [`${ms}`], staleWhileRevalidate: '1h' };
+    const root = await distant(world);
+    const [cache, other] = [root, world.b].map((one) => one.namespace(`${ms}`, how));
+    await other.set('stale', 'old', 1);
+    await elapse(50);
+    const signals = [];
+    const endless = ({ signal }) => new Promise(() => signals.push(signal));
+    const loads = Promise.allSettled(['new', 'stale'].map((key) => cache.getOrSet(key, endless)));
+    await elapse(ms);
+    const started = signals.length;
+    const entries = Array.from({ length: 600 }, (_, at) => [`${at}`, at]);
+    await Promise.all([cache.setMany(entries), root.close()]);
+    assert.equal((await loads)[0].reason.code, 'ERR_CACHE_CLOSED');
+    assert.equal(signals.length, started, `a loader has started after ${ms} ms`);
+    assert.ok(signals.every(({ aborted }) => aborted));
+    assert.equal(await other.get('599'), 599);
+    assert.equal(await timeOf(() => other.getOrSet('new', () => 1)), 0, `after ${ms} ms`);
+  }
+});
+
 test('a write after a clear stays, also while a touch is under way', async ({ a }) => {
   await a.set('session', 1);
   await Promise.all([a.touch('session'), a.clear(), a.set('k', 'after')]);
