@@ -86,14 +86,16 @@ export class Browser {
   }
 
   /** Handles a response, and returns what the visitor sees. After a 304, that view has `isCopy`. */
-  receive(response, { how, site }) {
+  receive(response, { how, site, trouble }) {
     this.keepCookies(response);
     const copy = this.#copies.get(site);
     if (response.status === 304 && copy) {
       return { ...response, status: 200, body: copy.body, isCopy: true };
     }
     if (response.status === 200 && how !== 'head') {
-      const isKept = !/no-store/.test(response.headers['cache-control']);
+      // Over HTTP/2, Fastify ends a failed stream like a whole one, even without a cache.
+      const mayBeCut = trouble === 'cut' && this.#app.host === 'fastify-h2';
+      const isKept = !mayBeCut && !/no-store/.test(response.headers['cache-control']);
       this.#copies.set(site, isKept ? response : undefined);
     }
     return response;

@@ -21,6 +21,12 @@ export const KNOWN_FAULTS = [
     steps: [get('gil'), get('hal')],
   },
   {
+    rule: 'a stream that fails over HTTP/2 is not stored',
+    frameworks: ['fastify'],
+    config: { ...PUBLIC_PAGE, host: 'fastify-h2', body: 'stream', hasOwnEtag: true },
+    steps: [[{ who: 'gil', how: 'get', trouble: 'cut' }], revalidate('gil'), get('gil')],
+  },
+  {
     rule: 'a 416 is not stored',
     frameworks: BOTH,
     config: { ...PUBLIC_PAGE, body: 'file' },

@@ -106,7 +106,7 @@ export const LIMITS = [
       isInHead(app.mark) &&
       now.request.cookie &&
       /cookie/.test(now.headers.vary) &&
-      !/public|s-maxage/.test(now.headers['cache-control']),
+      !/public.*stale-|s-maxage/.test(now.headers['cache-control']),
     example: plan(
       'hono',
       {
