@@ -93,7 +93,7 @@ export function reusableFor(app, source, request, isFailing = false) {
 
 /** Checks one visit of the cached app, and returns its faults, each as `{ kind, text }`. */
 export function faultsOfSighting(app, seen) {
-  const compared = isJudged(app, seen) ? [faultOfPage(app, seen), faultOfToken(seen)] : [];
+  const compared = isJudged(app, seen) ? [faultOfPage(app, seen), faultOfToken(app, seen)] : [];
   return [faultOfCookies(seen), ...compared, faultOfNews(seen)].filter(Boolean);
 }
 
@@ -214,11 +214,13 @@ function faultOfCookies({ who, response }) {
 }
 
 /** A refresh token is used once, and its visitor gets the next one. Otherwise the session ends. */
-function faultOfToken({ who, response, now, exchanges }) {
+function faultOfToken(app, { who, how, response, now, exchanges }) {
   const hasToken = ({ headers }) => /refresh=/.test(headers['set-cookie']);
   if (hasToken(response)) {
     return exchanges > 1 ? fault('token', `${who}'s token was used twice`) : undefined;
   }
+  // Even without a cache, Hono loses the cookie of a HEAD whose handler writes to Node's response.
+  if (app.framework === 'hono' && app.body === 'raw' && how === 'head') return undefined;
   // Middleware may drop the cookie from a 304 or an error page without a cache too.
   const isDue = exchanges > 0 && hasToken(now) && response.status === now.status;
   return isDue ? fault('token', `${who} has not got the next token`) : undefined;

@@ -94,7 +94,9 @@ function checkName(world, name, actual) {
   const isUndecided = model.step.isMixed || model.step.undecided.has(name);
   const id = world.values.decode(actual?.value);
   const allowed = isUndecided ? model.candidates(name) : [expected];
-  const entry = actual && allowed.find((one) => one?.id === id);
+  // The possible results of an `update` differ only in their tags.
+  const withId = actual ? allowed.filter((one) => one?.id === id) : [];
+  const entry = withId.find(({ tags }) => tags.join() === actual.tags.join()) ?? withId[0];
   world.check(!actual || entry, 'an outdated or foreign entry', { name, id, expected });
 
   const isReported = (one) => world.reports.some((report) => report.id === one.id);
