@@ -21,13 +21,21 @@ export function seeds(count) {
   return Array.from({ length: Number(SEEDS) }, (_, at) => at + Number(SEED ?? 1));
 }
 
-/** Runs `body` for each seed, and adds the failing seed to an error. */
+/**
+ * Runs `body` for each seed, and adds the failing seed to an error. The seed also decides
+ * `Math.random`, from which the package takes its pauses and jitter.
+ */
 export async function forSeeds(count, body) {
+  const platformRandom = Math.random;
   for (const seed of seeds(count)) {
+    const jitter = new Random(-seed);
+    Math.random = () => jitter.next();
     try {
       await body(new Random(seed), seed);
     } catch (error) {
       throw told(error, `SEED=${seed}`);
+    } finally {
+      Math.random = platformRandom;
     }
   }
 }

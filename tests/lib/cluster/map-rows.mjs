@@ -5,13 +5,18 @@ export class MapRows {
   #rows = new Map();
   #versions = 0;
 
-  /** Returns a driver. Each call first awaits `travel(method)`, which may delay or fail it. */
+  /**
+   * Returns a driver. Each call first awaits `travel(method)`, which may delay or fail it. If that
+   * gives a function, the answer waits for it.
+   */
   driver(travel = () => undefined) {
     const remote =
       (method, call) =>
       async (...args) => {
-        await travel(method);
-        return call(...args);
+        const travelBack = await travel(method);
+        const answer = call(...args);
+        if (typeof travelBack === 'function') await travelBack();
+        return answer;
       };
     return {
       get: remote('get', (keys) => keys.map((key) => this.#get(key))),

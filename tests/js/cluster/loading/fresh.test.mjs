@@ -119,6 +119,34 @@ shared('calls with fresh share a loader that has not started yet', async ({ a })
   assert.equal(loader.runs, 2);
 });
 
+onEngine('fresh shares no load whose lease a delete has ended before it', async ({ b, open }) => {
+  // The first write takes the lease. The second creates a tag marker, which the loader waits for.
+  let writes = 0;
+  const a = open({}, (method) => method === 'set' && ++writes === 2 && elapse(100));
+  let row = 'old';
+  const first = reload(a, () => row);
+  await elapse(10);
+  await b.delete('k');
+  const earlier = b.getOrSet('k', slow(50, row));
+  await elapse(10);
+  row = 'new';
+  assert.deepEqual(await Promise.all([first, earlier, reload(a, () => row)]), [
+    'new',
+    'old',
+    'new',
+  ]);
+  assert.equal(await b.get('k'), 'new');
+});
+
+onEngine('fresh takes no lease that was asked for before it', async ({ b, open }) => {
+  await b.set('k', 'old');
+  const a = open({}, (method) => method === 'set' && elapse(50));
+  const refreshing = a.getOrSet('k', slow(10, 'refreshed'), { refreshAhead: 0 });
+  await elapse(10);
+  assert.equal(await reload(a, ({ stale }) => `after ${stale.value}`), 'after refreshed');
+  assert.deepEqual([await refreshing, await b.get('k')], ['old', 'after refreshed']);
+});
+
 shared('fresh waits for a hanging load until its timeout, or a delete', async ({ a, b }) => {
   a.getOrSet('k', FATES.hangs).catch(() => undefined);
   await elapse(10);
@@ -300,13 +328,20 @@ shared('set and setMany of a value that is too large say that the old one stays'
 
 /** A row counts up, and three clients reload and read it. `isRough` adds failures and removals. */
 async function walk(open, random, key, isRough) {
-  const travel = () => random.happens(0.3) && elapse(random.below(20));
+  // In a rough walk, a round trip can outlast a whole load of another client.
+  const tripMs = () => random.below(isRough && random.happens(0.3) ? 200 : 20);
+  const loadMsMax = random.pick([5, 30, 80]);
+  const oneWay = () => random.happens(0.3) && elapse(tripMs());
+  const travel = async () => {
+    await oneWay();
+    return isRough && oneWay;
+  };
   const caches = [1, 2, 3].map(() => open({}, travel));
   const how = random.pick([{}, { tags: [key], ...WINDOWS }, { refreshAhead: 0 }]);
   let [row, reloaded] = [0, 0];
   const loader = async () => {
     const value = row;
-    await elapse(random.below(80));
+    await elapse(random.below(loadMsMax));
     if (isRough && random.happens(0.2)) throw DOWN;
     return value;
   };
@@ -322,8 +357,8 @@ async function walk(open, random, key, isRough) {
     assert.ok(value >= least, `${status} of ${value} after the reload of ${least}`);
     assert.ok(isRough || status === 'hit', 'a reload has left a gap');
   };
-  const remove = (cache) => cache[random.pick(['delete', 'invalidateTags'])](key);
-  const steps = [force, force, read, read, read, read, isRough ? remove : read];
+  const remove = (cache) => cache[random.pick(['delete', 'delete', 'invalidateTags'])](key);
+  const steps = [force, force, read, read, read, ...Array(2).fill(isRough ? remove : read)];
   const work = async (cache) => {
     for (let count = 0; count < 15; count++) {
       await elapse(random.below(30));
@@ -334,7 +369,7 @@ async function walk(open, random, key, isRough) {
     }
   };
   await caches[0].getOrSet(key, () => row, how);
-  await Promise.all([...caches, ...caches].map(work));
+  await Promise.all([...caches, ...caches, ...caches].map(work));
   await Promise.all(caches.map((cache) => cache.close()));
 }
 

@@ -3,7 +3,8 @@
  * whose load began before the call. Three rules keep that true:
  *
  * 1. The call takes the usual lease, so earlier loads have ended when its loader starts.
- * 2. It shares only the run of another forced call, whose loader has not started.
+ * 2. It shares only the run of another forced call, whose loader has not started. It uses no lease
+ *    that was asked for before it began: a delete may have passed that to an earlier load.
  * 3. If its value is not stored, the old entry is removed, unless that is newer than the call.
  *    Without the lease, as in an outage, that is also an entry written during its load. If the
  *    removal fails, the call rejects, or with `'load'` queues it.
