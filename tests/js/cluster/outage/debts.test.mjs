@@ -8,6 +8,7 @@ import { load } from '../../../lib/package.mjs';
 import { atScale } from '../../../lib/random.mjs';
 import { elapse, timeOf } from '../../../lib/time/virtual-time.mjs';
 import { until } from '../../../lib/wait.mjs';
+import { testOn } from '../../lib/storages.mjs';
 import { slow } from '../../lib/two-clients.mjs';
 
 const { TTLCache, withCache } = await load();
@@ -55,6 +56,19 @@ for (const [name, change] of Object.entries(CHANGES)) {
     await untilPaid(cache);
     assert.equal(await partOf(other).getEntry('k', { allowStale: true }), undefined);
     assert.equal(await part.get('k'), undefined);
+  });
+
+  test(`the pending delete of ${name} spares a set just before close`, async ({ open, other }) => {
+    const network = await open();
+    const [cache, part] = [network.cache, partOf(network.cache)];
+    await cutOff(network);
+    await change(part, cache);
+    await network.reconnect();
+    const [isSet] = await Promise.all([
+      part.set('k', 'new', { ...TAGGED, ...FAIL }),
+      cache.close(),
+    ]);
+    assert.deepEqual([isSet, await partOf(other).get('k')], [true, 'new']);
   });
 
   test(`the pending delete of ${name} spares a later set`, async ({ open, other }) => {
@@ -339,3 +353,15 @@ atScale(test)(
   },
   ['a'],
 );
+
+testOn('engine')('close sends pending deletes while a write hangs', async ({ b, open }) => {
+  let travel = () => Promise.reject(new Error('down'));
+  const a = open({ whenUnavailable: 'load' }, (method) => travel(method));
+  await b.set('k', 'old');
+  await a.delete('k');
+  travel = (method) => method === 'set' && elapse(500);
+  const closing = Promise.all([a.set('other', 1), a.close()]);
+  await elapse(10);
+  assert.equal(await b.has('k'), false);
+  await closing;
+});
