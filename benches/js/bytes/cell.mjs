@@ -3,6 +3,7 @@ import v8 from 'node:v8';
 import vm from 'node:vm';
 
 import { freshKey, seeded } from '../../../tests/lib/keys.mjs';
+import { bytesInUse } from '../lib/memory-in-use.mjs';
 
 v8.setFlagsFromString('--expose-gc');
 const collect = vm.runInNewContext('gc');
@@ -43,8 +44,7 @@ const CONTESTANTS = {
 
 function memory() {
   collect();
-  const { heapUsed, external } = process.memoryUsage();
-  return heapUsed + external;
+  return bytesInUse();
 }
 
 const turn = () => new Promise((resolve) => setImmediate(resolve));
@@ -107,6 +107,7 @@ async function measure({ who, kind, entries, operations }) {
   const cache = await open(entries);
   for (let number = 0; number < entries; number++) cache.set(freshKey(number), make(number));
   const bytes = (memory() - empty) / cache.size;
+  if (bytes < VALUE_LENGTH) throw new Error(`${bytes} bytes per entry: some memory is not counted`);
   const gcMs = await collectionMs();
   await churn(cache, make, entries, operations / 4);
   return { ...(await churn(cache, make, entries, operations)), bytes, gcMs, emptyMs };

@@ -1,5 +1,6 @@
 /** Measures one cache with a million entries, in its own process. It needs `--expose-gc`. */
 import { freshKey, seeded } from '../../../tests/lib/keys.mjs';
+import { bytesInUse } from '../lib/memory-in-use.mjs';
 import { SYNC } from '../peers/contestants.mjs';
 
 const VALUE = { answer: 42 };
@@ -9,8 +10,7 @@ const BATCH = 4096;
 
 function memory() {
   globalThis.gc();
-  const { heapUsed, external } = process.memoryUsage();
-  return heapUsed + external;
+  return bytesInUse();
 }
 
 const turn = () => new Promise((resolve) => setImmediate(resolve));

@@ -2,6 +2,7 @@
 import { seeded } from '../../../examples/demo/random.mjs';
 import { fill } from '../../../tests/lib/caches/cache-uses.mjs';
 import { load } from '../../../tests/lib/package.mjs';
+import { bytesInUse } from '../lib/memory-in-use.mjs';
 
 const { TTLCache } = await load();
 const { whatIf } = await load('tidecache/metrics');
@@ -18,8 +19,7 @@ function bytesAfter(count) {
   // Collect twice, because array buffers are freed one garbage collection later.
   globalThis.gc();
   globalThis.gc();
-  const { heapUsed, external } = process.memoryUsage();
-  return heapUsed + external;
+  return bytesInUse();
 }
 
 async function nanosecondsOf(keys) {
