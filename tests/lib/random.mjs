@@ -1,5 +1,7 @@
 /** Seeded random numbers, and the environment variables that select seeds and search lengths. */
 
+const platformRandom = Math.random;
+
 /** Returns `all` with `ALL_SEEDS=1`, and otherwise `few`. */
 export function amount(few, all) {
   return process.env.ALL_SEEDS === '1' ? all : few;
@@ -23,10 +25,10 @@ export function seeds(count) {
 
 /**
  * Runs `body` for each seed, and adds the failing seed to an error. The seed also decides
- * `Math.random`, from which the package takes its pauses and jitter.
+ * `Math.random`, from which the package takes its pauses and jitter, unless another search runs at
+ * the same time.
  */
 export async function forSeeds(count, body) {
-  const platformRandom = Math.random;
   for (const seed of seeds(count)) {
     const jitter = new Random(-seed);
     Math.random = () => jitter.next();
