@@ -34,8 +34,8 @@ const ACCEPTED = {
     plan.extra === 'referrer' && name.endsWith(' referer'),
   'Bun gives a blob no type if the body is a stream': ({ name, plan }) =>
     Boolean(globalThis.Bun) && plan.read === 'blob' && name === 'result',
-  'Bun repeats a request whose reused connection is reset': ({ name, plan }) =>
-    Boolean(globalThis.Bun) && plan.reply === 'reset' && /^(sent|requests)/.test(name),
+  'Bun and Deno repeat a request whose reused connection is reset': ({ name, plan }) =>
+    !isNode && plan.reply === 'reset' && /^(sent|requests)/.test(name),
 };
 
 /** Whether the connection has to be closed after the call, with the cache and without it. */
