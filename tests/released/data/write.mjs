@@ -27,6 +27,7 @@ import { fill, fillEngine, fillMore, fillTexts } from './lib/caches.mjs';
 import { writeChanges, writeFirst } from './lib/changes.mjs';
 import { fillCompact } from './lib/compact.mjs';
 import { fillEnvelopes } from './lib/envelopes.mjs';
+import { FILES_WITH_CHECKS } from './lib/files.mjs';
 import { changeInPage, expireInPage, liveInPage } from './lib/in-page.mjs';
 import { precacheInPage, storeInPage } from './lib/in-page.mjs';
 import { fillOwners } from './lib/owners.mjs';
@@ -282,4 +283,7 @@ const responses = [writeHttp, writeMoreHttp, writeApiKeys, writeRoutes];
 const servers = [writeState, writeRedis, writeNats, writeTables];
 for (const write of [...local, ...responses, ...servers, writeBrowser]) {
   await write(folder);
+}
+for (const [name, { fill: fillFile }] of Object.entries(FILES_WITH_CHECKS)) {
+  await fillFile(path.join(folder, name));
 }

@@ -202,3 +202,46 @@ export async function compareUnkeyed(cache) {
   assert.ok((await cache.invalidateTags('all')) > 0);
   assert.equal(cache.size, 0);
 }
+
+/** The option `user` takes its result from `X-User`, as if middleware had signed that user in. */
+const FOR_USERS = [
+  {
+    ...OPTIONS,
+    ignoreHeaders: ['x-user'],
+    user: (request) => {
+      const id = request.headers?.['x-user'] ?? request.req?.header?.('x-user');
+      return id && { id, roles: new Set(['grün']) };
+    },
+  },
+];
+
+const MEMBERS = [
+  { 'x-user': 'ada', cookie: 'sid=1; theme=dark' },
+  { 'x-user': 'ada', authorization: 'Bearer 2' },
+  { 'x-user': 'bob', cookie: 'sid=1; theme=dark' },
+];
+
+/** Stores responses for signed-in users. */
+export const fillMembers = (cache) => {
+  const store = async (ask) => {
+    for (const [at, headers] of MEMBERS.entries()) {
+      const { size } = cache;
+      await ask(['account', headers], [200, {}, `member ${at}`]);
+      await until('the response is stored', () => cache.size > size);
+    }
+  };
+  return inEach(cache, store, FOR_USERS);
+};
+
+/** Compares a cache with what {@link fillMembers} has stored a minute before. */
+export const compareMembers = (cache) => {
+  const check = async (ask) => {
+    for (const [at, headers] of MEMBERS.entries()) {
+      const [status, head, body] = await ask(['account', headers], DOWN);
+      assert.deepEqual([status, String(body)], [200, `member ${at}`]);
+      assert.match(head['cache-control'], /private/);
+    }
+    assert.equal((await ask(['account', {}], DOWN))[0], 503, 'a guest has no response');
+  };
+  return inEach(cache, check, FOR_USERS);
+};
