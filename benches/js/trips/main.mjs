@@ -5,19 +5,12 @@
  *
  * It takes under a minute. With `--docs`, it also writes its tables into the manual.
  */
-import { readFile, writeFile } from 'node:fs/promises';
-import path from 'node:path';
 import process from 'node:process';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { parseArgs } from 'node:util';
 
 import { installPeers } from '../../../tests/lib/bentocache/install.mjs';
 import { TcpProxy } from '../../../tests/lib/proxy.mjs';
-import { root } from '../../../tests/lib/releases/packages.mjs';
-import { Postgres } from '../../../tests/lib/servers/postgres.mjs';
-import { markdown } from '../lib/docs.mjs';
-import { describeMachine } from '../lib/machine.mjs';
-import { redisVersion, Server } from '../lib/servers.mjs';
+import { reportOnServers } from '../lib/measured-block.mjs';
 import { median } from '../lib/statistics.mjs';
 import { installDrivers } from '../sql/install.mjs';
 import { CACHES } from './caches.mjs';
@@ -25,8 +18,6 @@ import { CACHES } from './caches.mjs';
 const DELAY_MS = 1;
 /** The rounds that warm the code up, and those that count. */
 const [WARM_ROUNDS, ROUNDS] = [10, 21];
-const PAGE = path.join(root, 'docs/benchmarks-details.md');
-const BLOCK = /(?<=<!-- measured:trips -->)[^]*?(?=<!-- measured:end -->)/;
 
 const keysOf = (name) => Array.from({ length: 100 }, (_, at) => `${name}:${at}`);
 
@@ -74,7 +65,7 @@ async function tableOf(backend, serverPort, projects) {
   for (const [name, how] of Object.entries(CALLS)) {
     rows.push([name, ...(await measure(caches, name, how))]);
   }
-  return markdown({ heads: [`${backend}, ms`, ...Object.keys(CACHES)], rows });
+  return { heads: [`${backend}, ms`, ...Object.keys(CACHES)], rows };
 }
 
 async function report(postgres, redis) {
@@ -84,32 +75,17 @@ async function report(postgres, redis) {
     await tableOf('Redis', redis.respPort, projects),
     await tableOf('PostgreSQL', postgres.port, projects),
   ];
-  const [{ server_version: version }] = await postgres.query('show server_version');
-  const { cpu, cores, node, date } = describeMachine(path.join(root, 'pkg'), []);
-  const machine = `${cpu}, ${cores} cores, Node ${node}, ${date.slice(0, 10)}`;
   const libraries = `bentocache ${peers.versions.bentocache}, keyv ${drivers.versions.keyv}`;
-  const servers = `PostgreSQL ${version.split(' ')[0]}, redis-server ${await redisVersion()}`;
-  const source = `\`node benches/js/trips/main.mjs\`, ${machine},\n${libraries}, ${servers}.`;
-  return [...tables, source].join('\n\n');
+  return { tables, libraries };
 }
 
-const { values } = parseArgs({ options: { docs: { type: 'boolean' } } });
-const [postgres, redis] = await Promise.all([Postgres.start(), Server.start('redis-server')]);
-try {
-  const tables = await report(postgres, redis);
-  console.log(tables);
-  if (values.docs) {
-    const page = await readFile(PAGE, 'utf8');
-    await writeFile(
-      PAGE,
-      page.replace(BLOCK, () => `\n\n${tables}\n\n`),
-    );
-  }
-} catch (error) {
+await reportOnServers('trips', async (postgres, redis) => {
+  const result = await report(postgres, redis);
+  // The clients are still connected, and report it when their servers stop.
+  process.on('uncaughtException', () => undefined);
+  return result;
+}).catch((error) => {
   console.error(error);
   process.exitCode = 1;
-}
-// The clients are still connected, and report it when their servers stop.
-process.on('uncaughtException', () => undefined);
-await Promise.all([postgres.stop(), redis.stop()]);
+});
 process.exit();

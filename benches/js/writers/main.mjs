@@ -7,18 +7,12 @@
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { readFile, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import { text } from 'node:stream/consumers';
-import { parseArgs } from 'node:util';
 
 import { installPeers } from '../../../tests/lib/bentocache/install.mjs';
-import { root } from '../../../tests/lib/releases/packages.mjs';
-import { Postgres } from '../../../tests/lib/servers/postgres.mjs';
-import { markdown } from '../lib/docs.mjs';
-import { describeMachine } from '../lib/machine.mjs';
+import { reportOnServers } from '../lib/measured-block.mjs';
 import { figure } from '../lib/report.mjs';
-import { redisVersion, Server } from '../lib/servers.mjs';
 import { median } from '../lib/statistics.mjs';
 import { installDrivers } from '../sql/install.mjs';
 
@@ -35,8 +29,6 @@ const WAYS = {
   delete: 'Tidecache, `delete`',
   invalidating: 'Tidecache, `invalidating`',
 };
-const PAGE = path.join(root, 'docs/benchmarks-details.md');
-const BLOCK = /(?<=<!-- measured:writers -->)[^]*?(?=<!-- measured:end -->)/;
 
 /** Runs app.mjs until it ends or kills itself, and resolves with its counts. */
 async function runApp(settings) {
@@ -88,7 +80,6 @@ async function measureAll(common) {
 
 async function report(postgres, redis) {
   const [peers, drivers] = [await installPeers(), await installDrivers()];
-  const [{ server_version: version }] = await postgres.query('show server_version');
   await postgres.query(`create table users as
     select id, id % ${TEAMS} as team, 'user' || id as name, 0 as version
     from generate_series(0, ${ROWS - 1}) id`);
@@ -100,26 +91,8 @@ async function report(postgres, redis) {
     peers: peers.project,
     drivers: drivers.project,
   });
-  const { cpu, cores, node, date } = describeMachine(path.join(root, 'pkg'), []);
-  const machine = `${cpu}, ${cores} cores, Node ${node}, ${date.slice(0, 10)}`;
   const libraries = `bentocache ${peers.versions.bentocache}, ioredis ${peers.versions.ioredis}`;
-  const servers = `PostgreSQL ${version.split(' ')[0]}, redis-server ${await redisVersion()}`;
-  const source = `\`node benches/js/writers/main.mjs\`, ${machine},\n${libraries}, ${servers}.`;
-  return [...tables.map(markdown), source].join('\n\n');
+  return { tables, libraries };
 }
 
-const { values } = parseArgs({ options: { docs: { type: 'boolean' } } });
-const [postgres, redis] = await Promise.all([Postgres.start(), Server.start('redis-server')]);
-try {
-  const tables = await report(postgres, redis);
-  console.log(tables);
-  if (values.docs) {
-    const page = await readFile(PAGE, 'utf8');
-    await writeFile(
-      PAGE,
-      page.replace(BLOCK, () => `\n\n${tables}\n\n`),
-    );
-  }
-} finally {
-  await Promise.all([postgres.stop(), redis.stop()]);
-}
+await reportOnServers('writers', report);
