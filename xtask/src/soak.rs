@@ -35,8 +35,8 @@ const SOAKS: &[Soak] = &[
         settings: &[("--kills", "1000")],
         has_package: true,
         files: &[
-            "tests/browser/http-kill-at-random.test.mjs",
-            "tests/js/http/crash-at-random.test.mjs",
+            "tests/browser/http-kill-at-random.soak.test.mjs",
+            "tests/js/http/crash-at-random.long.test.mjs",
         ],
     },
     // Kills a page in Chromium, and a process in Node, while they write. Writes files of 2 GiB.
@@ -46,7 +46,7 @@ const SOAKS: &[Soak] = &[
         has_package: true,
         files: &[
             "tests/browser/persist.test.mjs",
-            "tests/js/local/extend/persist-kills.test.mjs",
+            "tests/js/local/extend/persist-kills.long.test.mjs",
             "tests/js/local/extend/persist-size.soak.mjs",
         ],
     },
@@ -63,7 +63,7 @@ const SOAKS: &[Soak] = &[
         settings: &[("--seeds", "40")],
         has_package: true,
         files: &[
-            "tests/js/local/extend/persist-writes.test.mjs",
+            "tests/js/local/extend/persist-writes.long.test.mjs",
             "tests/browser/persist-writes.test.mjs",
             "tests/released/data/writes.test.mjs",
         ],
@@ -73,7 +73,7 @@ const SOAKS: &[Soak] = &[
         what: "tabs",
         settings: &[("--seeds", "10")],
         has_package: true,
-        files: &["tests/browser/walk.test.mjs"],
+        files: &["tests/browser/walk.soak.test.mjs"],
     },
     // Makes random calls with tags and stale values on every backend of a distributed cache.
     Soak {
@@ -106,8 +106,8 @@ const SOAKS: &[Soak] = &[
         settings: &[("--seeds", "1000")],
         has_package: true,
         files: &[
-            "tests/js/http/like-fetch.test.mjs",
-            "tests/adapters/response-cache/like-the-app.test.mjs",
+            "tests/js/http/like-fetch.long.test.mjs",
+            "tests/adapters/response-cache/like-the-app.soak.test.mjs",
             "tests/soak/sdk.mjs",
             "tests/origins/table.test.mjs",
         ],
@@ -117,7 +117,7 @@ const SOAKS: &[Soak] = &[
         what: "loads",
         settings: &[("--loads", "10000000")],
         has_package: true,
-        files: &["tests/js/local/cache/loads-memory.test.mjs"],
+        files: &["tests/js/local/cache/loads-memory.long.test.mjs"],
     },
     // Injects every kind of network fault into every kind of connection.
     Soak {
@@ -131,7 +131,7 @@ const SOAKS: &[Soak] = &[
         what: "node",
         settings: &[("--minutes", "10")],
         has_package: false,
-        files: &["tests/node/soak.test.mjs"],
+        files: &["tests/node/memory.soak.test.mjs"],
     },
 ];
 

@@ -1,4 +1,4 @@
-/** Runs one row of recovery.test.mjs, which is its argument as JSON, and prints the result. */
+/** Runs one row of recovery.soak.test.mjs, which is its argument as JSON, and prints the result. */
 import process from 'node:process';
 
 import { simulateRefill } from '../../lib/pressure/refill.mjs';

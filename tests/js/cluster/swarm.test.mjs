@@ -167,7 +167,7 @@ const EXCLUDED = {
   'new: WebSocket': 'it only opens connections',
   'new: name': 'it only labels messages and metrics',
   'new: logger': 'the listener for errors takes its place',
-  'new: maxLoadTime': 'it acts only on loads that outlast a lease: loading/long-loads.test.mjs',
+  'new: maxLoadTime': 'only loads that outlast a lease use it: loading/long-loads.long.test.mjs',
 };
 
 function namesIn({ config, steps }) {

@@ -1,4 +1,4 @@
-/** Generates random requests and responses for tests/js/http/policy.test.mjs. */
+/** Generates random requests and responses for tests/js/http/policy.long.test.mjs. */
 
 /** Sun, 06 Nov 1994 08:49:37 GMT. */
 export const START = 784_111_777_000;

@@ -1,6 +1,6 @@
 /**
  * A shop in two processes on real PostgreSQL and Redis, its visitors, and the outages of its Redis.
- * A benchmark measures it, and tests/engines/redis/outages.test.mjs checks its answers.
+ * A benchmark measures it, and tests/engines/redis/outages.soak.test.mjs checks its answers.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';

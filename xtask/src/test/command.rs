@@ -6,8 +6,8 @@
 //! - `{CHROMEDRIVER}`, `{GECKODRIVER}`: that program's path;
 //! - `{tests:PATH}`: the files `*.test.mjs`, `*.test.cjs`, `*.test.js` and `*.test.ts` whose paths
 //!   start with PATH. After a `!` come comma-separated prefixes of file names that are left to
-//!   other steps. Files `*-packed.test.*` and [`LONG_FILES`] are left out of a run without a
-//!   release, and [`SOAK_FILES`] out of a run without `LONG_SEARCHES`;
+//!   other steps. Files `*-packed.test.*` and `*.long.test.*` are left out of a run without a
+//!   release, and `*.soak.test.*` out of a run without `LONG_SEARCHES`;
 //! - `{plain-tests:PATH}`: the files among these that `npm test` runs in full, as they are neither
 //!   packed nor long and have no further seeds; `{further-tests:PATH}`: the others;
 //! - `{built:NAME}`: the path of that binary or example in cargo's target folder;
@@ -16,7 +16,7 @@
 use std::env::{self, consts::EXE_EXTENSION};
 use std::path::{Path, PathBuf};
 
-use super::steps::{LONG_FILES, SHORTHANDS, SOAK_FILES};
+use super::steps::SHORTHANDS;
 use crate::failure::Failure;
 use crate::project::Project;
 use crate::setup::{browser_environment, without_host_flags};
@@ -118,12 +118,16 @@ pub(super) fn is_packed(file: &str) -> bool {
     file.contains("-packed.test.")
 }
 
+/// Returns whether a test file is too long for `npm test`: a long random search, or a test of load,
+/// limits, memory or kills.
 fn is_long(file: &str) -> bool {
-    LONG_FILES.iter().any(|name| file == format!("tests/js/{name}.test.mjs"))
+    file.contains(".long.test.")
 }
 
+/// Returns whether a test file runs only in `soak seeds`, or if it is named. It injects faults,
+/// runs examples, or repeats a test of CI with another version, runtime or library.
 fn is_for_soak(file: &str) -> bool {
-    SOAK_FILES.iter().any(|name| file == format!("tests/{name}.test.mjs"))
+    file.contains(".soak.test.")
 }
 
 /// Returns whether `npm test` runs a file in full. A file that calls one of these functions of
@@ -288,12 +292,13 @@ mod tests {
     }
 
     #[test]
-    fn long_files_exist_and_run_only_on_a_release() {
+    fn long_files_run_only_on_a_release() {
         let long = |has_release| {
             let files = super::expand(&Project::locate(), "{tests:tests/js}", has_release);
             files.expect("it has files").iter().filter(|file| super::is_long(file)).count()
         };
-        assert_eq!([long(false), long(true)], [0, super::LONG_FILES.len()]);
+        assert_eq!(long(false), 0);
+        assert!(long(true) > 0);
     }
 
     #[test]
@@ -301,9 +306,11 @@ mod tests {
         let project = Project::locate();
         let steps = STEPS.iter().filter(|step| SEARCHING_STEPS.contains(&step.name));
         let lines: Vec<&str> = steps.flat_map(|step| step.commands).copied().collect();
-        for name in super::SOAK_FILES {
-            let file = format!("tests/{name}.test.mjs");
-            assert!(lines.iter().any(|line| for_file(&project, line, &file).is_some()), "{name}");
+        let mut files = test_files(&project, "tests").expect("it has files");
+        files.retain(|file| super::is_for_soak(file));
+        assert!(!files.is_empty());
+        for file in files {
+            assert!(lines.iter().any(|line| for_file(&project, line, &file).is_some()), "{file}");
         }
     }
 

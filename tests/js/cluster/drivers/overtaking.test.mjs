@@ -1,4 +1,4 @@
-/** Calls that must not wait behind a driver's burst. The long tests are in queue.test.mjs. */
+/** Calls that must not wait behind a driver's burst. The long tests are in queue.long.test.mjs. */
 import '../../../lib/untracked.mjs';
 
 import assert from 'node:assert/strict';

@@ -1,7 +1,7 @@
 /**
  * Model-based test of `TTLCache` against a naive reference implementation. With all seeds, it runs
  * about 800,000 random operations in virtual time, and compares every result, item, counter and
- * notification after each. platform.test.mjs runs 180,000 more on the default clock.
+ * notification after each. platform.long.test.mjs runs 180,000 more on the default clock.
  *
  * A failure prints its seed. `SEED=7 node --test tests/js/local/model/cache.test.mjs` runs only
  * that seed.

@@ -2,8 +2,8 @@
  * Differential test of `tidecache/lru` against lru-cache: both get the same random operations, and
  * all observable state is compared after each.
  *
- * A failure prints its seed. `SEED=7 node --test tests/js/local/lru/model.test.mjs` runs only that
- * seed.
+ * A failure prints its seed. `SEED=7 node --test tests/js/local/lru/model.long.test.mjs` runs only
+ * that seed.
  */
 import assert from 'node:assert/strict';
 import test from 'node:test';

@@ -1,6 +1,6 @@
 /**
  * Garbage collection breaks neither a caller's body nor its abort signal, and still frees the
- * responses that the caller has dropped. `like-fetch.test.mjs` covers the usual calls.
+ * responses that the caller has dropped. `like-fetch.long.test.mjs` covers the usual calls.
  */
 import assert from 'node:assert/strict';
 import { getEventListeners } from 'node:events';

@@ -1,4 +1,4 @@
-/** The outage test of tests/engines/redis/outages.test.mjs on `sqliteEngine`. */
+/** The outage test of tests/engines/redis/outages.soak.test.mjs on `sqliteEngine`. */
 import path from 'node:path';
 import { after, test } from 'node:test';
 
