@@ -1,6 +1,6 @@
 //! A snapshot test of the crate's public API, so that every removal or addition shows in a diff.
 //!
-//! `tests/golden/api.txt` lists the API, and `BLESS=1 cargo test --test api` rewrites it. A line
+//! `tests/golden/api.txt` lists the API, and `cargo xtask fix` rewrites it, by `BLESS=1`. A line
 //! that leaves the list breaks applications, so it needs an upgrade step in the changelog.
 //!
 //! The list is parsed from the sources, since rustdoc's JSON output needs nightly. It does not
@@ -33,7 +33,7 @@ fn the_public_api_matches_the_golden_list() {
     let added: Vec<_> = today.difference(&listed).collect();
     assert!(
         removed.is_empty() && added.is_empty(),
-        "The public API has changed. If that is meant, run `BLESS=1 cargo test --test api`, and \
+        "The public API has changed. If that is meant, run `cargo xtask fix`, and \
          give each removal an upgrade step in the changelog.\n\
          Removed: {removed:#?}\nAdded: {added:#?}"
     );

@@ -25,7 +25,7 @@ const sections = new Map(
 
 test('the reference is up to date with the doc comments', () => {
   for (const [file, text] of pages) {
-    const remedy = `\`node xtask/docs/reference.mjs\` writes ${file} anew`;
+    const remedy = `\`cargo xtask fix\` writes ${file} anew`;
     assert.equal(readFileSync(inRoot(file), 'utf8'), text, remedy);
   }
 });

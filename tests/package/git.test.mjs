@@ -8,7 +8,7 @@ import { inRoot, run } from '../lib/projects/project.mjs';
 
 test('the manifest in the root is made from pkg.json', async () => {
   const text = await readFile(inRoot('package.json'), 'utf8');
-  assert.equal(text, await rootManifest(), 'node xtask/js/manifest.mjs writes it anew');
+  assert.equal(text, await rootManifest(), 'cargo xtask fix writes it anew');
 });
 
 test("npm's page begins as the README does, without the links to the manual", async () => {

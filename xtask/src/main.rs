@@ -7,6 +7,7 @@ mod build;
 mod cpu;
 mod demo;
 mod failure;
+mod fix;
 mod fuzz;
 mod hit_ratio;
 mod modules;
@@ -46,7 +47,7 @@ fn main() -> ExitCode {
 fn run(command: &str, arguments: &[String]) -> Result<ExitCode, Failure> {
     let project = Project::locate();
     match command {
-        "setup" | "build" | "package" | "docs" | "numbers" if !arguments.is_empty() => {
+        "setup" | "fix" | "build" | "package" | "docs" | "numbers" if !arguments.is_empty() => {
             return Err(Failure::new(format!("no argument `{}`\n{USAGE}", arguments[0])));
         }
         "setup" => setup::everything(&project)?,
@@ -57,6 +58,7 @@ fn run(command: &str, arguments: &[String]) -> Result<ExitCode, Failure> {
             build::package(&project, Flavour::Release, Packages::Installed)?;
         }
         "test" => return test::run(&project, arguments),
+        "fix" => fix::run(&project)?,
         "hit-ratio" => return hit_ratio::run(&project, arguments),
         "demo" => demo::run(&project, arguments)?,
         "bench" => on_release(&project, "benches/js/main.mjs", arguments)?,
@@ -103,6 +105,7 @@ demo [--once] [--trace FILE [--key COLUMN] [--header yes|no] | --engine NAME | -
                builds, prints a transcript and serves the playground
 test [--all] [--only NAME[,NAME] | --changed [COMMIT] | FILE ...] | --list
                runs `cargo test` and `npm test`; with --all all of CI, on the packed package
+fix            formats the sources, and rewrites all files that are generated from them
 setup          installs all that the tests need, system packages among it
 build          builds the npm package as it is published, in pkg/, and the playground
 package        the same for npm's `prepare`, without the playground

@@ -6,6 +6,7 @@ use super::sources::{INSTALL, JS_TESTS, PACKAGE, RUST};
 use super::step::Step;
 use super::step::Tier::{Matrix, Npm, Quick, Wide};
 use super::step::Wait::{self, Cargo, Package, Programs};
+use crate::fix::FORMAT_CHECKS;
 use crate::setup::Prerequisite;
 
 const BROWSERS: Wait = Wait::Setup(Prerequisite::Browsers);
@@ -336,12 +337,7 @@ pub(super) const STEPS: &[Step] = &[
         name: "fmt", about: "rustfmt and prettier leave every file as it is",
         tier: Wide, counting: ExitCode, needs: &[NPM],
         affected_by: &[&["*.rs", "*.mjs", "*.ts", "*.js", "*.cjs", "*.json", "rustfmt.toml"]],
-        commands: &[
-            "cargo fmt --all --check",
-            "cargo fmt --check --manifest-path xtask/no-std/Cargo.toml",
-            "cargo fmt --check --manifest-path xtask/bindgen/Cargo.toml",
-            "prettier --check **/*.{ts,mts,cts,js,mjs,cjs} package.json webdriver.json",
-        ],
+        commands: FORMAT_CHECKS,
     },
     Step {
         name: "deny", about: "what the crate stands on has licences that go with ours",
