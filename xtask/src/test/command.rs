@@ -308,7 +308,7 @@ mod tests {
         let lines: Vec<&str> = steps.flat_map(|step| step.commands).copied().collect();
         let mut files = test_files(&project, "tests").expect("it has files");
         files.retain(|file| super::is_for_soak(file));
-        assert!(!files.is_empty());
+        assert_ne!(files.len(), 0);
         for file in files {
             assert!(lines.iter().any(|line| for_file(&project, line, &file).is_some()), "{file}");
         }
