@@ -11,6 +11,9 @@
 //! and how many of those were used next; the ratio is the probability of a use. After each *epoch*,
 //! [`Ranks::learn`] turns the probabilities into *ranks*: the best hit rate that keeping such an
 //! entry can yield.
+//!
+//! Over the 18 published traces the mean hit ratio is 45.8 %, and that of `quick_cache` 43.8 %
+//! (`cargo run --release --example hit_ratio FILE SIZE...`).
 
 use core::ops::RangeInclusive;
 use core::sync::atomic::Ordering::Relaxed;

@@ -1,4 +1,7 @@
 //! Worker threads: the state that a thread's connections share, and messages between threads.
+//!
+//! One thread is the default, because a `GET` costs a fifth more CPU time with two, and twice as
+//! much with eight.
 
 use std::cell::{Cell, RefCell};
 use std::collections::HashMap;

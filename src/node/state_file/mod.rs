@@ -8,6 +8,8 @@
 //!    the file was of no use. After a crash there is none.
 //! 3. [`StateFile::save`] runs when no thread answers any more, and the file appears whole or not
 //!    at all. It writes nothing if the lock file was removed, since step 1 then did not hold.
+//!
+//! There is no periodic snapshot, since it would bring back outdated values after a crash.
 
 mod format;
 #[cfg(all(any(test, fuzzing), feature = "node"))]

@@ -3,6 +3,9 @@
 //! A *step* samples entries and ghosts to estimate each cell's exposure, and recomputes the ranks
 //! of one class (`uses.rs` and `ranks.rs` define these terms). The interval between steps grows
 //! from 1 to 1,024 requests. Only evictions read ranks, so [`Learner::start_ranking`] enables them.
+//!
+//! Measuring what keys are worth costs less than a shadow cache for each fixed rule. The constants
+//! were tuned on the published traces (docs/caching/eviction.md).
 
 use crate::index::{FREE, Moment, Slab};
 

@@ -5,6 +5,9 @@
  *
  * A copy of all fields is no read: frameworks and session libraries make one for each request. Nor
  * is anything else observed. What is noted here can only cause misses; lists decide on the rest.
+ *
+ * This cannot replace the lists: a language detector or an `AsyncLocalStorage` carries a field past
+ * it.
  */
 
 import { warnOnce } from '../base/warning.js';

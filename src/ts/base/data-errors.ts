@@ -3,6 +3,8 @@
  * a `__proto__` key, nesting deeper than the stack, or an array that is too long. Like a value that
  * is too large, such a loaded value is returned and not stored, or one row could fail a whole
  * endpoint. What the program decides, such as a class or a function, rejects.
+ *
+ * Such a value also rejects with `'load'`, or every call would succeed and none would hit.
  */
 
 import { isError } from './platform.js';

@@ -5,6 +5,9 @@
  *
  * Unknown fields stay, and so stay in the key. They may be an API key, or restrict what a visitor
  * may do. The address stays too: without it, each visitor would seem to come from the proxy.
+ *
+ * `cleanRequest` has to be the first middleware. A cache that hid fields only from the handler
+ * would share whatever earlier middleware has derived from them.
  */
 
 import { describe, kindOf, wrongType } from '../../base/errors.js';

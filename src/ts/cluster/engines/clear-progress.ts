@@ -1,4 +1,9 @@
-/** How far one `clear` of an engine has got. Its call and its retries share that. */
+/**
+ * How far one `clear` of an engine has got. Its call and its retries share that.
+ *
+ * A `clear` runs in steps, each with the whole timeout. A pending `clear` blocks all writes, so it
+ * must not fail because of its size.
+ */
 
 import { connectionError } from '../links/errors.js';
 import type { ClearStep } from './store.js';

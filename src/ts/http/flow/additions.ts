@@ -3,6 +3,8 @@
  * dispatcher, an agent or a plugin. The cache cannot know what the next caller would get added, and
  * any of it may say who the user is. So such a response is not stored, unless `partition` names the
  * user, or a list names the addition as harmless.
+ *
+ * Another host is no addition, or mirrors and proxies would get no hits.
  */
 
 import { warnOnce } from '../../base/warning.js';

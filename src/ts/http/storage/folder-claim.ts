@@ -9,6 +9,8 @@
  *
  * Whichever cache lacks the folder creates the file `outdated`, since its purges miss the owner's
  * responses. The next start is then empty.
+ *
+ * Node has no file locks, and a heartbeat would delay each start after a kill.
  */
 
 import { OWNER_ONLY } from '../../base/file-modes.js';

@@ -9,6 +9,9 @@
  *
  * 1. They are evicted first, so a visit keeps all that it has used, if that fits.
  * 2. The next hints have half of their uses, so four visits without a use erase any popularity.
+ *
+ * The policies of `TTLCache` would add 12 kB to a worker. The hints never answer a lookup, which
+ * waits for IndexedDB: only its records tell whether another tab has stored a newer response.
  */
 
 /** The limits of an index. */

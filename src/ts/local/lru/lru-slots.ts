@@ -3,6 +3,9 @@
  *
  * lru-cache keeps stale entries until they are read or evicted. So entries never expire here, and
  * `entries.ts` has their TTLs.
+ *
+ * `LRUCache` is not built on `TTLCache`, which takes only string keys and has other rules for
+ * expiry. A full `LRUCache` evicts by use alone, since it can serve stale entries.
  */
 
 import { EVICT, LRU, NO_SLOT, REMOVALS } from '../slots/board.js';

@@ -8,6 +8,8 @@
  * After a value that cannot be cached, all waiters load concurrently. After a lost one (a failure,
  * a change of the key) they wait for one more load. Only the holder of the lease stores its value.
  * A call waits for `maxLoadTime` in total, however many loads that covers.
+ *
+ * Waiters poll. Waking them by Pub/Sub would need one more connection and one more right.
  */
 
 import { pause, within } from '../../../base/waiting.js';

@@ -6,6 +6,8 @@
  * Its value has a *row* for each client that holds it, with the time that the row had left when the
  * hold was written. The hold expires with its longest row, so the backend's deadline tells how much
  * time has passed, and the clocks of two clients are never compared.
+ *
+ * A record beside the entry would survive a plain `delete`, but every miss would have to read it.
  */
 
 import type { Encoded } from '../../../base/codec.js';

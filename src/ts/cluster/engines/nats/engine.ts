@@ -1,4 +1,9 @@
-/** `natsEngine`: an engine over a key-value bucket of NATS JetStream, for servers and browsers. */
+/**
+ * `natsEngine`: an engine over a key-value bucket of NATS JetStream, for servers and browsers.
+ *
+ * It uses JetStream's API directly, because `@nats-io/kv` drops the TTL at an update, and may read
+ * from a replica that is behind.
+ */
 
 import { wsconnect } from '@nats-io/nats-core';
 

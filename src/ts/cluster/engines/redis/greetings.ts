@@ -4,6 +4,9 @@
  * The others are a *fence*. A write that was left on a lost connection may still reach the server,
  * and undo a later delete. So each connection asks for its own id and address, and its successor
  * has the server close it. A server may refuse any of these commands, and is used all the same.
+ *
+ * A connection waits for its own id, or its successor could not name it. Where a library reconnects
+ * single masters itself, these commands go ahead of its queue instead.
  */
 
 import { textOf, type ClientCopy, type MasterConnection } from './link.js';

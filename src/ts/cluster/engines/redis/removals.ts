@@ -3,6 +3,9 @@
  *
  * Such a version is a miss here, and `recovery.ts` has it removed again. No other write has that
  * version, so a repeat never harms a newer entry, and needs no clock and no identity of the server.
+ *
+ * After a failover that has lost nothing, a second plain delete would remove another process's new
+ * session or lock. Reading the version costs a pipelined `GETRANGE` in each delete.
  */
 
 import { FORMAT } from '../../../base/format.js';

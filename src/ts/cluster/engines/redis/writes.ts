@@ -4,6 +4,9 @@
  * A client spends as much time on that command as on the write. So values that are stored one after
  * another in one turn share it. The first is sent at once, and in its caller's trace; the others at
  * the end of the turn or before the next command, in the trace that is active then.
+ *
+ * Without that command, a slow load would be stored once the newer value has expired or was
+ * evicted. A Cluster does not share it.
  */
 
 import { soon } from '../../../base/waiting.js';

@@ -8,6 +8,8 @@
  * its key, and updates the column before it evicts. That keeps the markers of tags in use, which
  * are written once and read with each of their entries. The first sweep of a process updates the
  * column too, since a short script seldom lives until it evicts.
+ *
+ * Evicting by expiry would let the markers crowd out their entries, which they outlive.
  */
 
 import { outsideRequest } from '../../../base/platform.js';

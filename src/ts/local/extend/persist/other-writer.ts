@@ -5,6 +5,8 @@
  *    cache. It stays in memory, but is not saved again until its key is set.
  * 2. An entry that only the file has is carried over into each new snapshot, until this cache
  *    changes its key or removes it. Otherwise the other cache would take it for removed, by rule 1.
+ *
+ * A lock is no alternative, because the old and the new process of a deployment overlap.
  */
 
 import { textOf, type ChangeKind, type SavedEntry } from '../../../base/extension.js';
