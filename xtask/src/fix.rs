@@ -18,6 +18,8 @@ pub(crate) const FORMAT_CHECKS: &[&str] = &[
     "prettier --check **/*.{ts,mts,cts,js,mjs,cjs} package.json webdriver.json",
 ];
 
+const CACHE: &str = "target/xtask/prettier-cache.json";
+
 /// The lists of the crate's public items and of the package's files.
 const LISTS: [&str; 2] = ["tests/golden/api.txt", "packaging/npm-files.txt"];
 
@@ -50,7 +52,8 @@ fn format(project: &Project) -> Result<(), Failure> {
 fn writing(check: &str) -> Vec<&str> {
     let mut words: Vec<&str> = check.split(' ').filter(|word| *word != "--check").collect();
     if words[0] == "prettier" {
-        words.extend(["--write", "--log-level=warn"]);
+        // With the cache, it skips the files that have not changed since the last run.
+        words.extend(["--write", "--log-level=warn", "--cache", "--cache-location", CACHE]);
     }
     words
 }
