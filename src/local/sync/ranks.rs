@@ -10,7 +10,8 @@
 //! One insert in 16 is sampled. For each mark, [`Ranks`] counts how many entries and ghosts had it,
 //! and how many of those were used next; the ratio is the probability of a use. After each *epoch*,
 //! [`Ranks::learn`] turns the probabilities into *ranks*: the best hit rate that keeping such an
-//! entry can yield.
+//! entry can yield. A full cache also checks once per epoch whether its table should shrink, which
+//! limits how often a size that swings splits and merges sets.
 //!
 //! Over the 18 published traces the mean hit ratio is 45.8 %, and that of `quick_cache` 43.8 %
 //! (`cargo run --release --example hit_ratio FILE SIZE...`).
