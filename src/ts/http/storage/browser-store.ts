@@ -10,7 +10,7 @@ import { Database, resultOf } from '../../base/database.js';
 import { checkFormat } from '../../base/format.js';
 import type { BufferedBody } from './buffered-body.js';
 import { META, metaOf, requestTimeOf, STORAGE_PREFIX, type StoredRecord } from './record.js';
-import { isRemoved, withRemoval, type Removal } from './removal.js';
+import { isRemoved, joinedBefore, withRemoval, type Removal } from './removal.js';
 import {
   deleteAll,
   entriesFor,
@@ -165,8 +165,8 @@ export class BrowserStore implements ResponseStore {
     return left;
   }
 
-  async compact(): Promise<void> {
-    await this.#journal?.compact();
+  async compact(before?: number): Promise<void> {
+    await this.#journal?.compact(before);
   }
 
   /** Restores the records from the bodies, except for those that were purged. */
@@ -350,13 +350,13 @@ class Journal {
   }
 
   /** Replaces snapshot and journal by a new snapshot, without removed records. */
-  compact(): Promise<void> {
+  compact(before = 0): Promise<void> {
     this.#length = 0;
     return this.#transact('readwrite', async (transaction) => {
       const meta = await readMeta(transaction);
       const [snapshot, entries, through] = await readAll(transaction);
       const records = merged(snapshot, entries);
-      writeMeta(transaction, { ...meta, through });
+      writeMeta(transaction, { through, removals: joinedBefore(meta.removals, before) });
       transaction.objectStore('snapshot').put({ through, records } satisfies Snapshot, SNAPSHOT);
       transaction.objectStore('journal').clear();
     });

@@ -69,6 +69,16 @@ export function withRemoval(removals: readonly Removal[], removal: Removal): rea
   return [...others, removal].slice(-REMEMBERED_MAX);
 }
 
+/**
+ * Returns the removals with one for all URLs in place of those before a time, whose filters may
+ * show what a user has done.
+ */
+export function joinedBefore(removals: readonly Removal[], time: number): readonly Removal[] {
+  const earlier = removals.filter(({ at }) => at < time).map(({ at }) => at);
+  const later = removals.filter(({ at }) => at >= time);
+  return earlier.length > 0 ? [{ prefix: '', at: Math.max(...earlier) }, ...later] : removals;
+}
+
 /** Whether a removal applies to a record. `isNew`: the record was not stored before. */
 export function isRemoved(
   removals: readonly Removal[],

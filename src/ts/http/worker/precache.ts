@@ -3,6 +3,7 @@
  * {@link PrecacheStore}. Elsewhere they are responses like others, in a bucket without limits.
  */
 
+import { GUEST } from '../../base/browser-user.js';
 import { describe, wrongType } from '../../base/errors.js';
 import { warnOnce } from '../../base/warning.js';
 import { hasIntegrity } from '../rules/integrity.js';
@@ -25,6 +26,7 @@ import {
   copyPages,
   dropCopies,
   HIT,
+  nameIn,
   notStored,
   PRECACHES,
   PrecacheStore,
@@ -46,6 +48,7 @@ import type { Incoming } from '../flow/exchange.js';
 import { send, usualType, type Network } from '../flow/network.js';
 import { isUnwantedRedirect, mustNotCopy, responseOf, reusable } from '../flow/responses.js';
 import { CacheFirst } from '../flow/strategies.js';
+import { choosePage, mayBeSignIn } from './listed-pages.js';
 
 /** Answers a request with a strategy. */
 type Respond = (incoming: Incoming, strategy: CacheFirst) => Promise<Response>;
@@ -135,6 +138,18 @@ export class Precache {
       await bucket.remove(bucket.records.all().filter(isOld));
     }
     return keys.length;
+  }
+
+  /** Notes that a user's session ends. Its cookies may still be sent for a moment. */
+  noteSignOut(): void {
+    if (this.#files) {
+      this.#files.hasUserLeft = true;
+    }
+  }
+
+  /** Fetches the pages that a change of user has removed. Never rejects. */
+  async refill(): Promise<void> {
+    await this.#files?.refill();
   }
 
   /** Removes responses from all buckets and precaches. Resolves with their number. */
@@ -251,12 +266,16 @@ interface FileNote {
   readonly url: string;
   readonly bytes: number;
   readonly tags: readonly string[];
+  /** Set by releases that store no user's page under a key for everybody. */
+  readonly knowsUsers?: true;
 }
 
 /** Joins the precache of a service worker to a cache: its events, counters, quota and purges. */
 class WorkerFiles extends PrecacheStore {
   /** The stored files by their keys, as they were seen last. */
   held = new Map<string, FileNote>();
+  /** Whether a user has been replaced since the worker has started. */
+  hasUserLeft = false;
   readonly #state: CacheState;
   readonly #network: Network;
   #adding: Promise<unknown> | undefined;
@@ -271,9 +290,20 @@ class WorkerFiles extends PrecacheStore {
   /** Stores the files that are missing. */
   async add(files: ListedFile[]): Promise<PrecacheResult> {
     this.#state.checkOpen();
-    const added = this.#pause().then(() => this.fill(files));
+    const added = this.#pause().then(async () => {
+      const result = await this.fill(files);
+      await this.#replaceOldPages(files);
+      return result;
+    });
     this.#adding = Promise.allSettled([this.#adding, added]);
     return added;
+  }
+
+  override async refill(): Promise<void> {
+    await this.#adding;
+    if (this.#adding !== undefined && !this.#state.isClosing) {
+      await this.#state.track(super.refill());
+    }
   }
 
   /** Answers a request for a listed file. */
@@ -322,7 +352,29 @@ class WorkerFiles extends PrecacheStore {
     const keys = await this.prune((name) => name === BUILT || `${name}/` === prefix);
     buckets.delete(PRECACHE);
     await this.keys();
+    await this.#replaceOldPages(this.list.all());
     return keys;
+  }
+
+  protected override mayGreet(file: ListedFile): boolean {
+    const isOfServer = isPage(file.url) || /^(\w?html?|php|aspx?|jsp)$/.test(extensionOf(file.url));
+    return file.digest ? super.mayGreet(file) : isOfServer;
+  }
+
+  protected override async fetchPage(file: ListedFile): Promise<Candidate> {
+    const guests = await this.fetchAsGuest(file);
+    if (guests && (file.digest || !mayBeSignIn(guests))) {
+      return guests;
+    }
+    const users = await this.fetchAsUser(file);
+    const found = guests
+      ? await choosePage(file, guests, users, await timed(caches).open(this.cacheName))
+      : users;
+    // An app may report a sign-out before it ends the session.
+    if (this.hasUserLeft && found.user === GUEST) {
+      throw notStored(file, 'the host wants a sign-in');
+    }
+    return found;
   }
 
   protected override async keys(): Promise<string[]> {
@@ -342,7 +394,7 @@ class WorkerFiles extends PrecacheStore {
     const key = keyUrl(file);
     const { url } = file;
     const tags = response.headers.get('cache-tag')?.split(/\s*,\s*/) ?? [];
-    const note = { key, url, bytes: bytes.byteLength, tags };
+    const note = { key, url, bytes: bytes.byteLength, tags, knowsUsers: true as const };
     const request = new Request(key, { headers: { [NOTE]: JSON.stringify(note) } });
     const cache = await inTime(caches.open(this.cacheName));
     await cache.put(request, response.clone()).catch(async (error: unknown) => {
@@ -388,6 +440,31 @@ class WorkerFiles extends PrecacheStore {
       (isHtml && ASSET.test(extension)) ||
       (/js$|css/.test(extension) && /json|xml/.test(type))
     );
+  }
+
+  /**
+   * Fetches the pages again that an earlier release has requested with cookies and stored for
+   * everybody. A page stays until that has succeeded.
+   */
+  async #replaceOldPages(files: ListedFile[]): Promise<void> {
+    const isOld = (file: ListedFile): boolean => {
+      const note = this.held.get(keyUrl(file));
+      return note !== undefined && !note.knowsUsers;
+    };
+    const replace = async (file: ListedFile): Promise<void> => {
+      const found = await this.fetchPage(file);
+      await this.put(file, found);
+      if (found.user !== undefined) {
+        await (await timed(caches).open(this.cacheName)).delete(keyUrl(file), { ignoreVary: true });
+      }
+      await dropCopies(nameIn(this.cacheName), (url) => url === file.url);
+    };
+    const pages = files.filter((file) => !file.digest && this.mayGreet(file) && isOld(file));
+    if (pages.length > 0) {
+      await Promise.allSettled(pages.map(replace));
+      // This copies the new pages.
+      await this.repair();
+    }
   }
 
   /** Resolves at a pause between hits: a worker that has just started has a page to serve. */

@@ -22,6 +22,10 @@ export interface Clients {
   >;
 }
 
+/** Returns the fields of a message, whose data may be anything. */
+export const messageOf = ({ data }: WorkerEvent): Partial<Record<'type' | 'user', string>> =>
+  Object(data) as object;
+
 /** Whether this is a browser with a network. The host may still be unreachable. */
 export const isOnline = (): boolean =>
   (globalThis.navigator as Navigator | undefined)?.onLine === true;
