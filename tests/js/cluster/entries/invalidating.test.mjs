@@ -91,6 +91,35 @@ test('lets other clients share their loads, but none from before a call', async 
   }
 });
 
+test('makes no call time out behind a load that began too early for it', async (world) => {
+  const { writer, reader } = world;
+  const READS = {
+    one: (loader, options) => reader.getOrSet('k', loader, options),
+    async many(loader, options) {
+      const loadAll = (keys) => loader().then((row) => new Map(keys.map((key) => [key, row])));
+      return (await reader.getOrSetMany(['k', crypto.randomUUID()], loadAll, options)).get('k');
+    },
+  };
+  for (const [name, read] of Object.entries(READS)) {
+    for (const changes of [KEY, TAGGED]) {
+      let loads = 0;
+      const loader = () => {
+        const startedAt = performance.now();
+        loads++;
+        return elapse(700).then(() => startedAt);
+      };
+      const call = async (afterMs) => {
+        await elapse(afterMs);
+        const calledAt = performance.now();
+        assert.ok((await read(loader, { timeout: 1000, tags: changes.tags })) >= calledAt);
+      };
+      const times = Array.from({ length: 100 }, (_, at) => 10 * at);
+      await writer.cache.invalidating(changes, () => Promise.all(times.map(call)));
+      assert.ok(name === 'many' || loads <= 11, `${loads} loads`);
+    }
+  }
+});
+
 test("is not ended by another client's fresh, expire, touch or ifAbsent", async (world) => {
   const { writer, reader } = world;
   await writer.cache.invalidating(KEY, async () => {
