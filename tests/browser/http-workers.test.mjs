@@ -294,29 +294,17 @@ function codeFor(option) {
   return spans.sort((a, b) => b.length - a.length)[0];
 }
 
-test('the replacements for navigateFallbackAllowlist and onOfflineReady work', async (t) => {
+test('the replacement for navigateFallbackAllowlist works', async (t) => {
   const { mock } = t.mock.method(console, 'warn', () => {});
-  const script = `const onOfflineReady = () => localStorage.ready = (localStorage.ready ?? '') + '!';
-    ${codeFor('onOfflineReady')}`;
-  const files = { 'index.html': `${pageOf('home')}<script>${script}</script>` };
   const options = new Function(`return { ${codeFor('navigateFallbackAllowlist')} }`)();
-  const site = await deploy(t, files, options);
+  const site = await deploy(t, {}, options);
   assert.equal(mock.callCount(), 0);
   const tab = await firstVisit(t, browser, site.url);
-  await tab.waitForFunction(() => localStorage.ready);
   const titles = { '/other/app/': 'not found', '/other?/app/': 'not found', '/app/a': 'home' };
   for (const [address, title] of Object.entries(titles)) {
     await tab.goto(site.url + address);
     assert.equal(await tab.title(), title, address);
   }
-  const calls = await tab.evaluate(() =>
-    navigator.serviceWorker.ready.then(() => localStorage.ready),
-  );
-  assert.equal(calls, '!', 'only the first visit calls onOfflineReady');
-  await tab.goto(site.url);
-  const session = await tab.context().newCDPSession(tab);
-  await Promise.all([tab.waitForEvent('load'), session.send('Page.reload', { ignoreCache: true })]);
-  await tab.waitForFunction(() => localStorage.ready === '!!');
 });
 
 test('a custom worker precaches extra URLs, ignores a query, and is a share target', async (t) => {

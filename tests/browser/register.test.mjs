@@ -12,11 +12,17 @@ const ENTRY = '/node_modules/tidecache/register.js';
 
 /** `navigate` is dispatched inside of `location.reload()`, so no test waits to count reloads. */
 const PAGE = `<!doctype html><link rel="icon" href="data:," /><script type="module">
-import { register } from '${ENTRY}';
+import { register, watchUpdates } from '${ENTRY}';
 navigation.addEventListener('navigate', () => sessionStorage.reloads++);
 sessionStorage.reloads ??= 0;
 globalThis.asked = [];
-globalThis.registration = await register('/sw.js', { onUpdate: (apply) => asked.push(apply) });
+globalThis.ready = [];
+const note = (by) => () => ready.push([by, navigator.serviceWorker.controller !== null]);
+watchUpdates(undefined, { onOfflineReady: note('watchUpdates') });
+globalThis.registration = await register('/sw.js', {
+  onUpdate: (apply) => asked.push(apply),
+  onOfflineReady: note('register'),
+});
 globalThis.version = VERSION;
 </script>`;
 
@@ -163,6 +169,27 @@ rule(
   },
 );
 
+rule('onOfflineReady is called once, when the first version controls the page', async (t) => {
+  const site = await startSite(t, CLAIM);
+  const tab = await site.open();
+  const calls = () => tab.evaluate(() => globalThis.ready.sort());
+  await waitIn(tab, () => globalThis.ready.length >= 2);
+  await site.deploy(tab);
+  await isAsked(tab, 1);
+  assert.deepEqual(await calls(), [
+    ['register', true],
+    ['watchUpdates', true],
+  ]);
+  // A forced reload has no controller, and lets the waiting version take over.
+  const session = await tab.context().newCDPSession(tab);
+  for (const ignoreCache of [true, false]) {
+    await Promise.all([tab.waitForEvent('load'), session.send('Page.reload', { ignoreCache })]);
+    await shows(tab, 2);
+    await isSettled(tab);
+    assert.deepEqual(await calls(), []);
+  }
+});
+
 rule('a worker that the browser refuses goes to onError', async (t) => {
   const tab = await (await startSite(t)).open();
   const outcome = await tab.evaluate(async (entry) => {
@@ -188,7 +215,16 @@ test('without service workers nothing happens and nothing is thrown', async (t) 
   t.after(() => delete globalThis.navigator);
   for (const value of [undefined, {}, sandboxed]) {
     Object.defineProperty(globalThis, 'navigator', { configurable: true, value });
-    watchUpdates(assert.fail);
+    watchUpdates(assert.fail, { onOfflineReady: assert.fail });
     assert.equal(await register('/sw.js', { onError: assert.fail }), undefined);
   }
+});
+
+test('watchUpdates and register refuse a callback in the wrong place', async () => {
+  const { register, watchUpdates } = await import(pathToFileURL(path.join(project, ENTRY)));
+  const invalid = { code: 'ERR_CACHE_INVALID_ARGUMENT', message: /onOfflineReady/ };
+  assert.throws(() => watchUpdates({ onOfflineReady() {} }), invalid);
+  assert.throws(() => watchUpdates(undefined, { onNeedRefresh() {} }), invalid);
+  assert.throws(() => watchUpdates(undefined, { onOfflineReady: true }), invalid);
+  await assert.rejects(register('/sw.js', { onOfflineReady: true }), invalid);
 });

@@ -13,7 +13,8 @@
  * version, and again whenever it calls `apply`.
  */
 
-import { checkNames } from '../../base/options.js';
+import { wrongType } from '../../base/errors.js';
+import { checkFunction, checkNames } from '../../base/options.js';
 import { say } from '../../base/warning.js';
 
 /**
@@ -22,8 +23,18 @@ import { say } from '../../base/warning.js';
  */
 export type UpdateCallback = (apply: () => void) => void;
 
+/** The options of `watchUpdates`. */
+export interface WatchOptions {
+  /**
+   * Called once, when the first version has stored its files and is active, so that the app starts
+   * offline from now on. It is not called for updates or on later visits, nor if that version was
+   * active before you passed the function.
+   */
+  readonly onOfflineReady?: (() => void) | undefined;
+}
+
 /** The options of `register`. */
-export interface RegisterOptions {
+export interface RegisterOptions extends WatchOptions {
   /**
    * Called when a new version is ready. Without it, a new version waits until all tabs close. With
    * a generated worker, a reload of the only tab is enough, except in Safari.
@@ -58,14 +69,15 @@ let reloadedFor: ServiceWorker | null | undefined;
  *
  * Resolves with the registration, whose `update()` looks for a new version. The result is
  * `undefined` if there are no service workers, or if the browser fails to register this one.
- * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT` if an option is unknown. Nothing else rejects.
+ * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT` if an option is wrong. Nothing else rejects.
  */
 export async function register(
   url: string | URL,
   options: RegisterOptions = {},
 ): Promise<Registration | undefined> {
-  checkNames(options, ['onUpdate', 'onError', 'scope', 'type', 'updateViaCache']);
-  const { onUpdate, onError, ...rest } = options;
+  checkNames(options, ['onUpdate', 'onOfflineReady', 'onError', 'scope', 'type', 'updateViaCache']);
+  const { onUpdate, onOfflineReady, onError, ...rest } = options;
+  checkFunction(onOfflineReady, 'onOfflineReady');
   const container = findContainer();
   if (container === undefined) {
     return undefined;
@@ -74,6 +86,9 @@ export async function register(
   try {
     const registration = await container.register(url, rest);
     watch(container, registration, onUpdate);
+    if (onOfflineReady !== undefined && registration.active === null) {
+      whenActivated(registration, onOfflineReady);
+    }
     return registration;
   } catch (error) {
     if (onError === undefined) {
@@ -90,21 +105,66 @@ export async function register(
  * before the page loaded. It is for a worker that other code registers, such as `tidecache/vite`.
  *
  * ```ts no-run needs a page
- * watchUpdates((apply) => confirm('Load the new version?') && apply());
+ * watchUpdates((apply) => confirm('Load the new version?') && apply(), {
+ *   onOfflineReady: () => console.log('The app now works offline.'),
+ * });
  * ```
  *
  * The page reloads once when a new version takes over, and never for the first version. The worker
  * has to call `skipWaiting()` for the message `{ type: 'SKIP_WAITING' }`; `tidecache/vite` adds
- * that. Where there are no service workers, nothing happens.
+ * that. Where there are no service workers, nothing happens. With the plugin's `autoUpdate`, there
+ * is nothing to ask, so pass `undefined` as `onUpdate`.
+ * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT` if an argument is wrong.
  */
-export function watchUpdates(onUpdate: UpdateCallback): void {
-  const container = findContainer();
-  if (container !== undefined) {
-    reloadWithController(container);
-    void container.ready.then((registration) => {
-      watch(container, registration, onUpdate);
-    });
+export function watchUpdates(
+  onUpdate: UpdateCallback | undefined,
+  options: WatchOptions = {},
+): void {
+  if (onUpdate !== undefined && typeof onUpdate !== 'function') {
+    throw wrongType(
+      'onUpdate is no function; call watchUpdates((apply) => { ... }, { onOfflineReady })',
+    );
   }
+  checkNames(options, ['onOfflineReady']);
+  const { onOfflineReady } = options;
+  checkFunction(onOfflineReady, 'onOfflineReady');
+  const container = findContainer();
+  if (container === undefined) {
+    return;
+  }
+  reloadWithController(container);
+  void container.ready.then((registration) => {
+    watch(container, registration, onUpdate);
+  });
+  if (onOfflineReady !== undefined && container.controller === null) {
+    // Browsers reject this if the user has blocked the site's storage. No worker runs then.
+    awaitFirstVersion(container, onOfflineReady).catch(() => undefined);
+  }
+}
+
+/** Reports the first version. After a forced reload there is no controller either, but a worker. */
+async function awaitFirstVersion(
+  container: ServiceWorkerContainer,
+  onReady: () => void,
+): Promise<void> {
+  const earlier = await container.getRegistration();
+  if (!earlier?.active) {
+    whenActivated(await container.ready, onReady);
+  }
+}
+
+/** Calls `onReady` when the oldest version of a registration has finished its activation. */
+function whenActivated(registration: ServiceWorkerRegistration, onReady: () => void): void {
+  const worker = registration.active ?? registration.waiting ?? registration.installing;
+  const look = (): void => {
+    if (worker?.state === 'activated') {
+      worker.removeEventListener('statechange', look);
+      // Deferred, so that an exception in the callback is reported as the app's own.
+      queueMicrotask(onReady);
+    }
+  };
+  worker?.addEventListener('statechange', look);
+  look();
 }
 
 function findContainer(): ServiceWorkerContainer | undefined {
