@@ -1,5 +1,5 @@
 /**
- * The static routes with which a generated service worker lets the browser serve files directly.
+ * What a generated service worker does when it installs and activates, in a fake browser.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -17,7 +17,7 @@ globalThis.fetch = async ({ url }) => {
   return new Response(url, { headers });
 };
 
-/** Installs a worker with these files in a new browser. Resolves with its static routes. */
+/** Installs a worker with these files in a new browser. Resolves with listeners and static routes. */
 async function install(files) {
   new Browser().install();
   const { open } = caches;
@@ -27,7 +27,7 @@ async function install(files) {
   serveFiles(files, { except: [] });
   const addRoutes = (given) => rules.push(...given);
   await new Promise((waitUntil) => listeners.install({ waitUntil, addRoutes }));
-  return rules;
+  return { listeners, rules };
 }
 
 test('a precached page can be read from Cache Storage under its own URL', async () => {
@@ -39,11 +39,24 @@ test('a precached page can be read from Cache Storage under its own URL', async 
 });
 
 test('static routes serve only the folders in which every file has a hash', async () => {
-  const rules = await install([
+  const { rules } = await install([
     { url: 'hashed/a-12345678.js' },
     { url: 'mixed/b.js', revision: '1' },
     { url: 'mixed/c-12345678.js' },
   ]);
   const folders = new Set(rules.map(({ condition }) => condition.urlPattern.baseURL));
   assert.deepEqual([...folders], [`${ORIGIN}hashed/`]);
+});
+
+test("an activation deletes Workbox's precache of its scope, if it precaches files", async () => {
+  globalThis.clients = { claim() {} };
+  const old = ['workbox', 'my-id'].map((prefix) => `${prefix}-precache-v2-${ORIGIN}`);
+  const kept = ['images', `workbox-runtime-${ORIGIN}`, `${old[0]}other/`];
+  for (const files of [[{ url: 'a.js', revision: '1' }], []]) {
+    const { listeners } = await install(files);
+    for (const name of [...old, ...kept]) await caches.open(name);
+    await new Promise((waitUntil) => listeners.activate({ waitUntil }));
+    const left = (await caches.keys()).filter((name) => !name.startsWith('tidecache/'));
+    assert.deepEqual(left, files.length > 0 ? kept : [...old, ...kept]);
+  }
 });
