@@ -184,6 +184,8 @@ test('the plugin and the function refuse the same wrong routes', async () => {
   ];
   const wrong = [
     ...matches.map((match) => ({ match })),
+    ...['img', [], ['image', 1], null].map((destination) => ({ destination })),
+    { match: undefined },
     ...[{ urlPattern: '/a' }, { plugins: [] }, { strategy: 'HttpSemantics' }, { method: 'post' }],
     ...[
       { maxEntries: 0 },
@@ -426,6 +428,22 @@ test('a route that precached files shadow causes a warning, and no other does', 
   ]) {
     assert.equal(await warningsOf(options), '');
   }
+});
+
+test('a route with a destination is shadowed only by files of that kind', async (t) => {
+  const { mock } = t.mock.method(console, 'warn', () => {});
+  const page = `${PAGE}<script src="/media/app.js"></script>`;
+  const folder = await makeSite({ 'index.html': page, 'media/a.png': 'a', 'media/app.js': 'b' });
+  const withRoute = (route, more) =>
+    writeServiceWorker(folder, { routes: [{ strategy: 'CacheFirst', ...route }], ...more });
+  await withRoute({ destination: 'image' });
+  await withRoute({ match: '/media/*', destination: ['font', 'video'] });
+  assert.equal(mock.callCount(), 0);
+  await withRoute({ match: '/media/*', destination: 'image' });
+  assert.match(mock.calls[0].arguments[0], /does not get media\/a\.png, because/);
+  const without = { exclude: 'media/app.js', hashed: 'media/app.js' };
+  await assert.rejects(withRoute({ destination: 'image' }, without), invalid(/needs media\/app/));
+  await withRoute({ destination: 'script' }, without);
 });
 
 test('a pattern that misses the files it names causes a warning, and no other does', async (t) => {

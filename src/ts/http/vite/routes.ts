@@ -6,6 +6,20 @@ import { isA } from '../../base/platform.js';
 import type { BuiltRoute } from '../worker/built-routes.js';
 import type { StrategyOptions } from '../rules/types.js';
 import { checkOpaque, MAX_BYTES, readStrategy, STRATEGY_NAMES } from '../storage/options.js';
+import { refuseWorkboxRoute } from './migration.js';
+
+/** Stands for the site's origin, which a build does not know. */
+export const ORIGIN = 'https://x.invalid';
+
+/** The values of `request.destination` that a worker can see. */
+const DESTINATIONS = [
+  ...(['image', 'font', 'script', 'style', 'audio', 'video', 'track', 'document'] as const),
+  ...(['iframe', 'frame', 'worker', 'sharedworker', 'audioworklet', 'paintworklet'] as const),
+  ...(['json', 'text', 'manifest', 'xslt', ''] as const),
+];
+
+/** What a request is for, as in `request.destination`. */
+type Destination = (typeof DESTINATIONS)[number];
 
 /**
  * A route of a generated worker, with the options of its strategy. A function as `match`, plugins
@@ -29,8 +43,16 @@ export interface WorkerRoute extends Omit<StrategyOptions, 'plugins'> {
    * - Keep your API out of the folders that have precached files, and keep the top level of the
    *   build to 50 files and folders.
    * - With the command or `writeServiceWorker`, set the option `hashed`.
+   * @defaultValue with `destination`, every URL, like a `RegExp`
    */
-  readonly match: string | RegExp;
+  readonly match?: string | RegExp | undefined;
+  /**
+   * What the requests are for, as in `request.destination`: `'image'`, or a list such as
+   * `['script', 'style']`. It is `''` for `fetch()`. With `match`, a request has to fit both.
+   * Without it, the route also gets the requests to other origins.
+   * @defaultValue any
+   */
+  readonly destination?: Destination | readonly Destination[] | undefined;
   /** The name of the strategy. */
   readonly strategy:
     'CacheFirst' | 'CacheOnly' | 'NetworkFirst' | 'NetworkOnly' | 'StaleWhileRevalidate';
@@ -88,12 +110,16 @@ export function readRoutes(given: readonly WorkerRoute[]): BuiltRoute[] {
 
 function readRoute(route: WorkerRoute): BuiltRoute {
   const names = STRATEGY_NAMES.filter((name) => name !== 'plugins');
-  checkNames(route, ['match', 'strategy', 'method', ...names]);
-  const { match, strategy, method, ...options } = route;
-  if (typeof match === 'string' ? !PATTERN.test(match) : !isA(match, 'RegExp')) {
+  refuseWorkboxRoute(route);
+  checkNames(route, ['match', 'destination', 'strategy', 'method', ...names]);
+  const { match: given, destination, strategy, method, ...options } = route;
+  const destinations = destination === undefined ? undefined : readDestinations(destination);
+  const match = destinations && given === undefined ? /^/ : given;
+  if (!isMatch(match)) {
     throw wrongType(
       `match is ${describe(match)}; pass a path such as '/api/*', a URL such as ` +
-        "'https://cdn.example/*', or a RegExp without quotes. A function needs your own worker",
+        "'https://cdn.example/*', or a RegExp without quotes. For a kind of request, write " +
+        "destination: 'image' instead. A function needs your own worker",
     );
   }
   if (!STRATEGIES.includes(strategy)) {
@@ -108,7 +134,24 @@ function readRoute(route: WorkerRoute): BuiltRoute {
   if (options.fetchOptions !== undefined) {
     options.fetchOptions = readFetchOptions(options.fetchOptions);
   }
-  return { match: encoded(match), method, config: readStrategy(strategy, options) };
+  const name = given === undefined ? `for '${destinations!.join("', '")}'` : undefined;
+  const config = readStrategy(strategy, options);
+  return { name, match: encoded(match), method, destinations, config };
+}
+
+const isMatch = (match: unknown): match is string | RegExp =>
+  typeof match === 'string' ? PATTERN.test(match) : isA(match, 'RegExp');
+
+function readDestinations(given: Destination | readonly Destination[]): Destination[] {
+  const list = [given].flat();
+  const wrong = list.filter((one) => !DESTINATIONS.includes(one));
+  if (list.length === 0 || wrong.length > 0) {
+    throw wrongType(
+      `destination has ${list.length === 0 ? 'no value' : describe(wrong[0])}; pass one or more ` +
+        `of '${DESTINATIONS.join("', '")}'`,
+    );
+  }
+  return list;
 }
 
 /** Returns a match in which spaces and other than ASCII characters are escaped, as in URLs. */

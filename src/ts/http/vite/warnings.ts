@@ -1,14 +1,13 @@
 /** Warnings and errors for patterns that are valid, but cannot do what they were written for. */
 
 import { wrongType } from '../../base/errors.js';
+import type { BuiltRoute } from '../worker/built-routes.js';
 import { matcherOf } from '../worker/matchers.js';
 import type { RouteCall } from '../rules/types.js';
 import { extensionOf } from '../storage/precache-list.js';
 import { readPatterns, type FilePattern, type Settings } from './options.js';
-import { PATTERN } from './routes.js';
+import { ORIGIN, PATTERN } from './routes.js';
 
-/** Stands for the site's origin, which a build does not know. */
-const ORIGIN = 'https://x.invalid';
 /** The syntax of RegExps that is unlikely in a URL. `/logo.*` and `/$metadata` may be meant. */
 const REGEXP_SYNTAX = /[/(]\.\*|\.\+|\][*+]|\(.*\|.*\)|^\/\^|\$\/?$|\/\[[.\w]+\](\/|$)/;
 /** In a RegExp: the start of a group, an operator, or (captured) what matches a character. */
@@ -26,6 +25,16 @@ const MISTAKES = [
 const NO_PATH = /^\^?https?\??:\\\/\\\/([\w:-]|\\\.)+\$$/;
 /** A URL whose host or port is not written as in `URL.href`. */
 const ODD_HOST = /^https?:\/\/[^/*]*[A-Z%]|^(http:..[^/]*:80|https:..[^/]*:443)\//;
+/** The extensions of the files that pages usually request with a destination. */
+const EXTENSIONS: Readonly<Record<string, RegExp | undefined>> = {
+  audio: /^(mp3|m4a|ogg|opus|wav|flac)$/,
+  document: /^html$/,
+  font: /^(woff2?|[ot]tf)$/,
+  image: /^(png|jpe?g|gif|webp|avif|svg|ico)$/,
+  script: /^m?js$/,
+  style: /^css$/,
+  video: /^(mp4|webm)$/,
+};
 const NO_START =
   'never matches at its ^, because a RegExp sees the whole URL, from https:// on; write a path ' +
   "as a string, such as '/api/*'";
@@ -98,8 +107,14 @@ function canStartUrl(pattern: RegExp): boolean[] {
 export function hasRoute({ routes }: Settings, base: string, file: string): boolean {
   const url = new URL(file, rootOf(base));
   const call = { url, sameOrigin: url.origin === ORIGIN } as RouteCall;
-  return routes.some(({ match, method = 'GET' }) => method === 'GET' && matcherOf(match)(call));
+  return routes.filter(isForGet).some((one) => isOfKind(one, file) && matcherOf(one.match)(call));
 }
+
+const isForGet = ({ method = 'GET' }: BuiltRoute): boolean => method === 'GET';
+
+/** Whether the usual requests for a file have a destination that a route accepts. */
+const isOfKind = ({ destinations }: BuiltRoute, file: string): boolean =>
+  destinations?.some((one) => EXTENSIONS[one]?.test(extensionOf(file))) ?? true;
 
 const rootOf = (base: string): URL => new URL(/^\/(?!\/)/.test(base) ? base : '/', ORIGIN);
 
@@ -110,19 +125,21 @@ export function* shadowWarnings(
   { precached, excluded }: Record<'precached' | 'excluded', string[]>,
 ): Generator<string> {
   const root = rootOf(base);
-  for (const { match } of routes.filter(({ method = 'GET' }) => method === 'GET')) {
+  for (const route of routes.filter(isForGet)) {
+    const { match } = route;
     const matches = matcherOf(match);
-    const isMatch = (file: string): boolean =>
+    const hasUrl = (file: string): boolean =>
       [file, file.replace(/(^|\/)index\.html$|\.html$/, '$1')]
         .map((one) => new URL(one, root))
         .some((url) => matches({ url, sameOrigin: url.origin === ORIGIN } as RouteCall));
+    const isMatch = (file: string): boolean => isOfKind(route, file) && hasUrl(file);
     // If files were excluded for the route, those of other types are precached on purpose.
     const types = new Set(excluded.filter(isMatch).map(extensionOf));
     const files = precached.filter(
       (one) => (types.size === 0 || types.has(extensionOf(one))) && isMatch(one),
     );
     // A route for any path is meant for what the build lacks.
-    if (files.length > 0 && !isMatch('any') && !isMatch('any/any')) {
+    if (files.length > 0 && !hasUrl('any') && !hasUrl('any/any')) {
       const more = files.length > 1 ? ` and ${files.length - 1} more` : '';
       yield (
         `the route ${showUrl(match)} does not get ${files[0]!}${more}, because precached files ` +

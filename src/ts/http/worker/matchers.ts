@@ -37,7 +37,8 @@ export function matcherOf(match: RouteMatch): (call: RouteCall) => unknown {
     : ({ url }) => test(url.href.slice(0, url.href.length - url.hash.length));
 }
 
-function decode(segment: string): string {
+/** Returns a part of a URL without its escapes, or as it is if they are invalid. */
+export function decode(segment: string): string {
   try {
     return decodeURIComponent(segment);
   } catch {

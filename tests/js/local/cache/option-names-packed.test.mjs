@@ -10,8 +10,9 @@ import { ENGINES } from '../../options/engines.mjs';
 import { HTTP } from '../../options/http-table.mjs';
 import { LOCAL } from '../../options/local.mjs';
 import { LRU } from '../../options/lru-table.mjs';
+import { WORKERS } from '../../options/workers.mjs';
 
-const TABLES = { ...LOCAL, ...LRU, ...HTTP, ...AROUND, ...CLUSTER, ...ENGINES };
+const TABLES = { ...LOCAL, ...LRU, ...HTTP, ...AROUND, ...CLUSTER, ...ENGINES, ...WORKERS };
 
 /** Whether a name is an error class. Applications do not construct those, so they are skipped. */
 const isError = (name) => /^Cache\w*Error$/.test(name);
