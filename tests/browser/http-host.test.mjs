@@ -5,6 +5,7 @@ import { after, describe, test } from 'node:test';
 import { makeProject, write } from '../lib/projects/project.mjs';
 import { loadPrevious } from '../lib/releases/releases.mjs';
 import { until } from '../lib/wait.mjs';
+import { testForeignLinks } from './lib/foreign-links.mjs';
 import { BROWSERS, buildSite, startSessionHost, Tab } from './lib/session-site.mjs';
 
 const project = await makeProject('worker-host');
@@ -13,7 +14,8 @@ const command = await buildSite(project, 'command');
 const buildFirst = (more) => buildSite(project, 'plugin', { ...more, versions: ['v1'] });
 const explicit = await buildFirst({ options: { appShell: '/index.html' } });
 const released = await buildFirst({ library: await loadPrevious('vite') });
-const routes = [{ match: '/admin', strategy: 'NetworkFirst' }];
+const offline = await buildFirst({ options: { appShell: false, offlinePage: '/index.html' } });
+const routes = ['/admin', '/notes/*'].map((match) => ({ match, strategy: 'NetworkFirst' }));
 const routed = await buildFirst({ options: { routes } });
 await write(project, {
   'custom.js': `import { createCache, NetworkFirst } from 'tidecache/http/lite';
@@ -244,5 +246,6 @@ for (const [name, start] of Object.entries(BROWSERS)) {
     testNavigations(visit);
     testGuests(visit);
     testUpdates(visit);
+    if (name === 'Firefox') testForeignLinks(visit, { plugin, offline, routed, custom });
   });
 }

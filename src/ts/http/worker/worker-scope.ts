@@ -3,6 +3,8 @@
 /** The used part of a service worker's events. */
 export interface WorkerEvent {
   readonly request: Request;
+  readonly clientId: string;
+  readonly resultingClientId: string;
   readonly data?: unknown;
   /** Only Chromium has it. */
   readonly isReload?: boolean;
@@ -17,6 +19,7 @@ export type AddListener = (type: string, listener: (event: WorkerEvent) => void)
 /** The type of `clients`. */
 export interface Clients {
   claim(): Promise<void>;
+  get(id: string): Promise<object | undefined>;
   matchAll(): Promise<
     { url: string; frameType: string; navigate(url: string): Promise<unknown> }[]
   >;
@@ -29,3 +32,14 @@ export const messageOf = ({ data }: WorkerEvent): Partial<Record<'type' | 'user'
 /** Whether this is a browser with a network. The host may still be unreachable. */
 export const isOnline = (): boolean =>
   (globalThis.navigator as Navigator | undefined)?.onLine === true;
+
+/** Whether this worker is a new version. Without `serviceWorker`, any new version counts. */
+export function isInstalling(): boolean {
+  const { serviceWorker, registration } = globalThis as {
+    serviceWorker?: ServiceWorker;
+    registration?: ServiceWorkerRegistration;
+  };
+  return ['parsed', 'installing'].includes(
+    (serviceWorker ?? registration?.installing)?.state ?? '',
+  );
+}
