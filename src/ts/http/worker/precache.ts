@@ -49,6 +49,7 @@ import { send, usualType, type Network } from '../flow/network.js';
 import { isUnwantedRedirect, mustNotCopy, responseOf, reusable } from '../flow/responses.js';
 import { CacheFirst } from '../flow/strategies.js';
 import { choosePage, mayBeSignIn } from './listed-pages.js';
+import { isInstalling } from './worker-scope.js';
 
 /** Answers a request with a strategy. */
 type Respond = (incoming: Incoming, strategy: CacheFirst) => Promise<Response>;
@@ -291,7 +292,7 @@ class WorkerFiles extends PrecacheStore {
   async add(files: ListedFile[]): Promise<PrecacheResult> {
     this.#state.checkOpen();
     const added = this.#pause().then(async () => {
-      const result = await this.fill(files);
+      const result = await this.fill(files, { isInstalling: isInstalling() });
       await this.#replaceOldPages(files);
       return result;
     });
