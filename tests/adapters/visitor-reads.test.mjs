@@ -28,6 +28,7 @@ const READS = {
   'from all headers': (view) => view.headers()['user-agent'],
   "from Node's request": (view) => view.node.headers['user-agent'],
   'from headersDistinct': (view) => view.node.headersDistinct['user-agent'][0],
+  'from rawHeaders': ({ node: { rawHeaders } }) => rawHeaders[rawHeaders.indexOf('user-agent') + 1],
   'before a copy': (view) => [view.header('user-agent'), { ...view.headers() }][0],
   'after a copy': (view) => [{ ...view.headers() }, view.header('user-agent')][1],
   'after the request was replaced': ({ native, header }) => {
@@ -109,6 +110,15 @@ for (const [name, start] of Object.entries(SITES)) {
         const path = `/?at=${at}`;
         assert.equal(await visits(get, { path, ...PHONE }, { path, ...LAPTOP }), 'a a!', path);
       }
+    });
+
+    test('a copy of rawHeaders is no read, and they look as they did', async (t) => {
+      const page = ({ node: { rawHeaders } }) => {
+        for (let at = 0; at < rawHeaders.length; at += 2) assert.ok(rawHeaders[at + 1]);
+        assert.deepEqual(structuredClone(rawHeaders), rawHeaders.slice());
+        return /Getter/.test(inspect(rawHeaders)) ? 'getters' : 'a';
+      };
+      assert.equal(await visits(await start(t, { page }), PHONE, LAPTOP), 'a a!');
     });
 
     test('the protocol and the host are no read of the address', async (t) => {
@@ -244,6 +254,22 @@ test("Hono: the address counts in the event of Lambda's adapter", async () => {
   );
   const { headers } = await app.request('/', {}, { event });
   assert.equal(headers.get('cache-status'), 'tidecache;fwd=miss;detail=reads-address');
+});
+
+test('Hono: the address counts on Netlify and Lambda@Edge, and so does the place', async () => {
+  const netlify = () => ({ context: { cookies: { get() {} }, geo: { city: 'Kiel' }, ip: 'a' } });
+  const edge = () => ({ event: { Records: [{ cf: { request: { clientIp: 'a' } } }] } });
+  for (const [env, read, said] of [
+    [netlify(), () => 'a', 'stored'],
+    [netlify(), ({ context }) => context.ip, 'detail=reads-address'],
+    [netlify(), ({ context }) => context.geo.city, 'detail=reads-address'],
+    [edge(), ({ event }) => event.Records[0].cf.request.clientIp, 'detail=reads-address'],
+  ]) {
+    const cached = need('tidecache/hono').routeCache(new TTLCache(), { ttl: '1h' });
+    const app = new Hono().get('/', cached, (context) => context.text(read(context.env)));
+    const { headers } = await app.request('/', {}, env);
+    assert.equal(headers.get('cache-status'), `tidecache;fwd=miss;${said}`);
+  }
 });
 
 test('Hono on srvx: the address counts, but not for the copy that a refill makes', async (t) => {

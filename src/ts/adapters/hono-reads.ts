@@ -20,6 +20,26 @@ interface NodeOfSrvx {
 export const nodeOfSrvx = (request: Request): NodeOfSrvx | undefined =>
   (request as { runtime?: { node?: NodeOfSrvx } }).runtime?.node;
 
+/** The `context` of a function or an edge function on Netlify. */
+interface NetlifyContext {
+  readonly cookies: { get(name: string): string | undefined };
+}
+
+/** Returns the `context` that Hono's adapter for Netlify puts into `env`. */
+export function netlifyOf(env: unknown): NetlifyContext | undefined {
+  const context = (env as { context?: Partial<NetlifyContext> } | undefined)?.context;
+  // On other platforms, `context` can be a binding of the app.
+  const isOfNetlify = typeof context?.cookies?.get === 'function' && Object.hasOwn(context, 'geo');
+  return isOfNetlify ? (context as NetlifyContext) : undefined;
+}
+
+/** The `env` of Hono's adapter for Lambda@Edge. */
+interface EdgeEnv {
+  readonly event?: {
+    readonly Records?: readonly { readonly cf?: { readonly request?: object } }[];
+  };
+}
+
 /** Lets `reads` see the request of a context. */
 export function watchContext(context: HonoContext, reads: VisitorReads): void {
   const { req, env } = context;
@@ -38,9 +58,11 @@ export function watchContext(context: HonoContext, reads: VisitorReads): void {
   if (incoming !== undefined) {
     reads.watchNode(incoming);
   }
-  // These are the places of srvx, Deno and Lambda.
+  // These are the places of srvx, Deno, Netlify, Lambda@Edge and Lambda.
   reads.watchAddress(req.raw, 'ip');
   reads.watchAddress(env, 'remoteAddr');
+  reads.watchAddress(netlifyOf(env), 'geo', 'ip');
+  reads.watchAddress((env as EdgeEnv | undefined)?.event?.Records?.[0]?.cf?.request, 'clientIp');
   reads.watchEvent(eventIn(env));
   interceptRequestIp(context, (request) => {
     reads.noteAddress();

@@ -4,33 +4,98 @@
  * a `Proxy`.
  */
 
-/** Lets `read` answer the reads of a property, if `target` has it. `get` returns its value. */
-export function interceptProperty(
-  target: object,
-  name: string,
-  read: (get: () => unknown) => unknown,
-): void {
+import { memoized } from '../base/memoized.js';
+
+/** Answers the read of a property. `get` returns its value. */
+export type Reader = (get: () => unknown) => unknown;
+
+/** Lets `read` answer the reads of a property, if `target` has it. */
+export function interceptProperty(target: object, name: string, read: Reader): void {
   const own = Object.getOwnPropertyDescriptor(target, name);
   const found = own ?? inheritedDescriptorOf(target, name);
   if (found === undefined) {
     return;
   }
-  const isData = 'value' in found;
-  // `this` may be an object that inherits from `target`, such as a request for a part of a page.
-  const get = function (this: object): unknown {
-    return read((): unknown => (isData ? found.value : found.get?.call(this)));
-  };
-  const set = function (this: object, value: unknown): void {
-    if (!isData) {
-      found.set?.call(this, value);
-    } else if (Object.hasOwn(this, name)) {
-      found.value = value;
-    } else {
-      Reflect.defineProperty(this, name, { ...found, value });
-    }
-  };
-  const enumerable = own?.enumerable === true;
-  Reflect.defineProperty(target, name, { configurable: true, enumerable, get, set });
+  let accessors = accessorsOf(name);
+  while (accessors.key in target) {
+    accessors = accessors.next;
+  }
+  const { key, get, set } = accessors;
+  if (Reflect.defineProperty(target, key, { value: { found, read }, configurable: true })) {
+    const enumerable = own?.enumerable === true;
+    Reflect.defineProperty(target, name, { configurable: true, enumerable, get, set });
+  }
+}
+
+type Intercepted = Record<symbol, { readonly found: PropertyDescriptor; readonly read: Reader }>;
+
+/**
+ * The accessors of one name, for all objects. With accessors of its own, V8 would turn each request
+ * and each socket into a hash table of some kilobytes.
+ */
+class SharedAccessors {
+  /** Under this key, an object has the former property and its reader. */
+  readonly key: symbol;
+  readonly get: (this: Intercepted) => unknown;
+  readonly set: (this: Intercepted, value: unknown) => void;
+  readonly #name: string;
+  #next: SharedAccessors | undefined;
+
+  constructor(name: string) {
+    const key = Symbol(`tidecache.${name}`);
+    this.#name = name;
+    this.key = key;
+    this.get = function () {
+      const { found, read } = this[key]!;
+      return read(() => valueOf(found, this));
+    };
+    this.set = function (value) {
+      assign(this[key]!.found, this, name, value);
+    };
+  }
+
+  /** Those for a property that is intercepted already. */
+  get next(): SharedAccessors {
+    this.#next ??= new SharedAccessors(this.#name);
+    return this.#next;
+  }
+}
+
+const accessorsOf = /* @__PURE__ */ memoized((name) => new SharedAccessors(name));
+
+/**
+ * Tells `listener` of each read of an own property. It is for an object with fields, which can take
+ * no symbol, since `new Headers` would refuse it.
+ */
+export function interceptField(
+  target: object,
+  key: string,
+  listener: { onRead(key: string): void },
+): void {
+  const found = Object.getOwnPropertyDescriptor(target, key)!;
+  Reflect.defineProperty(target, key, {
+    get(this: object): unknown {
+      listener.onRead(key);
+      return valueOf(found, this);
+    },
+    set(this: object, value: unknown): void {
+      assign(found, this, key, value);
+    },
+  });
+}
+
+const valueOf = (found: PropertyDescriptor, receiver: object): unknown =>
+  'value' in found ? found.value : found.get?.call(receiver);
+
+/** `receiver` may inherit from the intercepted object, as a request for a part of a page does. */
+function assign(found: PropertyDescriptor, receiver: object, name: string, value: unknown): void {
+  if (!('value' in found)) {
+    found.set?.call(receiver, value);
+  } else if (Object.hasOwn(receiver, name)) {
+    found.value = value;
+  } else {
+    Reflect.defineProperty(receiver, name, { ...found, value });
+  }
 }
 
 function inheritedDescriptorOf(target: object, name: string): PropertyDescriptor | undefined {
@@ -61,7 +126,12 @@ export function interceptLookups(
  * lacks. Accessors for those names would make `'referer' in headers` true.
  */
 export function prototypeWith(parent: object | null, traps: ProxyHandler<object>): object {
-  // Libraries take an object for a plain one if its prototype has this constructor.
-  const plain = { constructor: { value: Object, writable: true, configurable: true } };
-  return new Proxy(parent ?? (Object.create(null, plain) as object), traps);
+  return new Proxy(parent ?? BARE, traps);
 }
+
+/** Libraries take an object for a plain one if its prototype has this constructor. */
+const BARE = /* @__PURE__ */ Object.defineProperty(
+  /* @__PURE__ */ Object.create(null) as object,
+  'constructor',
+  { value: Object, writable: true, configurable: true },
+);

@@ -1,6 +1,6 @@
 /**
  * Notes whether code after a cache reads what says who the visitor is, although the key leaves it
- * out: the fields of {@link VISITOR_FIELDS}, and the address of the connection. A response then
+ * out: the fields of {@link WATCHED}, and the address of the connection. A response then
  * varies by those fields. No field stands for the address, so after that read nothing is stored.
  *
  * A copy of all fields is no read: frameworks and session libraries make one for each request. Nor
@@ -11,44 +11,46 @@
  */
 
 import { warnOnce } from '../base/warning.js';
-import { VISITOR_FIELDS } from '../http/rules/harmless.js';
-import { interceptLookups, interceptProperty, prototypeWith } from './intercept.js';
+import { interceptList, interceptRecord, WATCHED, type ReadListener } from './field-reads.js';
+import { interceptLookups, interceptProperty, type Reader } from './intercept.js';
 import { eventOf, type LambdaEvent } from './lambda-event.js';
 
 /** Stands for the address among the names. No field can have this name. */
 const ADDRESS = ':address';
 
-/** Of `Forwarded`, the key leaves out the part with the address. */
-const WATCHED = /* @__PURE__ */ new Set(
-  /* @__PURE__ */ [...VISITOR_FIELDS, 'forwarded'].flatMap((names) => names.split(' ')),
-);
-
 /** Getters of Express and Fastify that read the address only to decide whether to trust a proxy. */
 const OF_THE_ORIGIN = ['protocol', 'host', 'hostname'];
 
-const INSPECT = /* @__PURE__ */ Symbol.for('nodejs.util.inspect.custom');
-
-/** Counts reads of a name. A negative `count` takes back those of a copy. */
-type Notify = (name: string, count?: number) => void;
-
 /** Who watches an object. A socket outlives its requests, and a request may pass several caches. */
-const audiences = /* @__PURE__ */ new WeakMap<object, Set<Notify>>();
+class Audience implements ReadListener {
+  members: readonly ReadListener[] = [];
+
+  note(name: string, count?: number): void {
+    for (const member of this.members) {
+      member.note(name, count);
+    }
+  }
+}
+
+const audiences = /* @__PURE__ */ new WeakMap<object, Audience>();
 
 /** The parts of a request of Node. Imitations may lack some. */
 interface NodeRequest {
   readonly headers?: object;
+  readonly rawHeaders?: readonly string[];
   readonly socket?: object | null;
   readonly httpVersionMajor?: number;
 }
 
 /** The reads during one run of a handler. */
-export class VisitorReads {
+export class VisitorReads implements ReadListener {
   /** Adapters turn it off while earlier middleware runs, since that runs for hits too. */
   isOn = true;
   readonly #isIgnored: (name: string) => boolean;
-  readonly #counts = new Map<string, number>();
-  readonly #audiences: Set<Notify>[] = [];
-  #isClosed = false;
+  /** Unset until the first read, which most handlers never make. */
+  #counts: Map<string, number> | undefined;
+  /** Unset once it is closed. */
+  #audiences: Audience[] | undefined = [];
 
   /** `isIgnored` says whether the option `ignoreHeaders` names a field. */
   constructor(isIgnored: (name: string) => boolean) {
@@ -57,6 +59,9 @@ export class VisitorReads {
 
   /** The fields that the response varies by, sorted. */
   get fields(): string[] {
+    if (this.#counts === undefined) {
+      return [];
+    }
     const counts = (name: string): boolean => this.#has(name) && !this.#isIgnored(name);
     return [...this.#counts.keys()].filter((name) => name !== ADDRESS && counts(name)).sort();
   }
@@ -68,16 +73,33 @@ export class VisitorReads {
 
   /** Notes a read of the address that an adapter has seen. */
   noteAddress(): void {
-    this.#note(ADDRESS);
+    this.note(ADDRESS);
+  }
+
+  note(name: string, count = 1): void {
+    if (this.isOn && this.#audiences !== undefined && (name === ADDRESS || WATCHED.has(name))) {
+      this.#counts ??= new Map();
+      this.#counts.set(name, Math.max(0, (this.#counts.get(name) ?? 0) + count));
+    }
   }
 
   /** Watches a request of Node. `wrapper` is the request of a framework that has its own. */
   watchNode(request: NodeRequest, wrapper = request): void {
-    const { headers, socket } = request;
+    const { headers, rawHeaders, socket } = request;
     this.watchRecord(headers ?? {});
-    this.#watchResults(request, 'headersDistinct');
+    if (Array.isArray(rawHeaders)) {
+      this.#join(rawHeaders as readonly string[], interceptList);
+    }
+    const watching: Reader = (get) => {
+      const fields = get();
+      if (typeof fields === 'object' && fields !== null) {
+        this.watchRecord(fields);
+      }
+      return fields;
+    };
+    interceptProperty(request, 'headersDistinct', watching);
     // An app may replace them. Fastify then returns a new copy each time.
-    this.#watchResults(wrapper, 'headers');
+    interceptProperty(wrapper, 'headers', watching);
     if (socket && request.httpVersionMajor === 2) {
       this.#watchStandIn(request, socket);
     } else {
@@ -88,8 +110,9 @@ export class VisitorReads {
       this.watchAddress(request, 'ip');
     }
     this.watchEvent(eventOf(request));
+    const unnoted: Reader = (get) => this.during(false, get);
     for (const name of OF_THE_ORIGIN) {
-      interceptProperty(wrapper, name, (get) => this.during(false, get));
+      interceptProperty(wrapper, name, unnoted);
     }
   }
 
@@ -98,38 +121,29 @@ export class VisitorReads {
     this.watchAddress(event?.requestContext.http ?? event?.requestContext.identity, 'sourceIp');
   }
 
-  /** Watches the property of `target` that has the address, if there is one. */
-  watchAddress(target: unknown, name: string): void {
-    if (typeof target === 'object' && target !== null && name in target) {
-      this.#join(target, (notify) => {
-        interceptProperty(target, name, (get) => {
-          notify(ADDRESS);
-          return get();
-        });
+  /** Watches the properties of `target` that have the address, or what follows from it. */
+  watchAddress(target: unknown, ...names: string[]): void {
+    if (typeof target === 'object' && target !== null && names[0]! in target) {
+      this.#join(target, (_, listener) => {
+        interceptAddress(target, names, listener);
       });
     }
   }
 
   /** Watches the fields of a standard request. */
   watchHeaders(headers: Headers): void {
-    this.#join(headers, (notify) => {
-      interceptLookups(headers, (name) => {
-        notify(name);
-      });
-    });
+    this.#join(headers, interceptHeaders);
   }
 
   /** Watches an object that has fields by their names. */
   watchRecord(fields: object): void {
     if (Object.isExtensible(fields)) {
-      this.#join(fields, (notify) => {
-        interceptRecord(fields, notify);
-      });
+      this.#join(fields, interceptRecord);
     } else {
       // Reads of a frozen object cannot be seen.
-      WATCHED.forEach((name) => {
-        this.#note(name);
-      });
+      for (const name of WATCHED) {
+        this.note(name);
+      }
     }
   }
 
@@ -146,45 +160,29 @@ export class VisitorReads {
 
   /** Stops watching for good. The reads so far remain. */
   readonly close = (): void => {
-    this.#isClosed = true;
-    for (const audience of this.#audiences.splice(0)) {
-      audience.delete(this.#note);
+    for (const audience of this.#audiences ?? []) {
+      audience.members = audience.members.filter((member) => member !== this);
     }
-  };
-
-  readonly #note: Notify = (name, count) => {
-    if (this.isOn && !this.#isClosed && (name === ADDRESS || WATCHED.has(name))) {
-      this.#counts.set(name, Math.max(0, (this.#counts.get(name) ?? 0) + (count ?? 1)));
-    }
+    this.#audiences = undefined;
   };
 
   #has(name: string): boolean {
-    return (this.#counts.get(name) ?? 0) > 0;
+    return (this.#counts?.get(name) ?? 0) > 0;
   }
 
   /** Joins the audience of an object. The first to do so calls `intercept`. */
-  #join(target: object, intercept: (notify: Notify) => void): void {
+  #join<T extends object>(target: T, intercept: (target: T, listener: ReadListener) => void): void {
     let audience = audiences.get(target);
-    if (this.#isClosed || audience?.has(this.#note) === true) {
+    if (this.#audiences === undefined || audience?.members.includes(this) === true) {
       return;
     }
     if (audience === undefined) {
-      audience = new Set();
+      audience = new Audience();
       audiences.set(target, audience);
-      intercept(notifierOf(audience));
+      intercept(target, audience);
     }
-    this.#audiences.push(audience.add(this.#note));
-  }
-
-  /** Watches the fields that a getter returns. */
-  #watchResults(target: object, name: string): void {
-    interceptProperty(target, name, (get) => {
-      const fields = get();
-      if (typeof fields === 'object' && fields !== null) {
-        this.watchRecord(fields);
-      }
-      return fields;
-    });
+    audience.members = audience.members.concat(this);
+    this.#audiences.push(audience);
   }
 
   /** With HTTP/2, each request has a stand-in for the socket, which takes no accessor. */
@@ -200,101 +198,27 @@ export class VisitorReads {
   }
 }
 
-/** Not a closure of `VisitorReads`, which a socket would keep alive. */
-function notifierOf(audience: Set<Notify>): Notify {
-  return (name, count) => {
-    for (const notify of audience) {
-      notify(name, count);
-    }
+/** Not a method of `VisitorReads`, which a socket would keep alive. */
+function interceptAddress(target: object, names: string[], listener: ReadListener): void {
+  const read: Reader = (get) => {
+    listener.note(ADDRESS);
+    return get();
   };
+  for (const name of names) {
+    interceptProperty(target, name, read);
+  }
 }
 
-/** Reports the reads of an object's fields, and of the names that it lacks. */
-function interceptRecord(fields: object, notify: Notify): void {
-  // Copies leave out the pseudo-fields of HTTP/2.
-  const names = Object.keys(fields).filter((name) => !name.startsWith(':'));
-  const copies = new CopyDetector(() => names.filter((it) => Object.hasOwn(fields, it)), notify);
-  for (const name of names.some((it) => WATCHED.has(it)) ? names : []) {
-    interceptProperty(fields, name, (get) => {
-      notify(name);
-      copies.noteRead(name);
-      return get();
-    });
-  }
-  const traps: ProxyHandler<object> = {
-    get(parent, name, receiver) {
-      if (typeof name === 'string') {
-        notify(name);
-      }
-      // Otherwise `console.log` would show `[Getter/Setter]` for each value.
-      const isShown = name === INSPECT && receiver === fields;
-      return isShown ? () => ({ ...fields }) : (Reflect.get(parent, name, receiver) as unknown);
-    },
-    has(parent, name) {
-      notify(String(name));
-      return name in parent;
-    },
-  };
-  Object.setPrototypeOf(fields, prototypeWith(Reflect.getPrototypeOf(fields), traps));
-}
-
-/** With fewer fields, a handler may well read all of them in their order. */
-const COPIED_FIELDS_MIN = 3;
-
-/** Takes back the reads of a copy, which reads each field in turn, and all equally often. */
-class CopyDetector {
-  readonly #namesOf: () => string[];
-  readonly #notify: Notify;
-  /** The names when the last sequence of reads began, and how often it has read each so far. */
-  #names: string[] = [];
-  #counts: number[] = [];
-  /** How often a copy that has just ended may read its last field again. */
-  #repeatsLeft = 0;
-
-  constructor(namesOf: () => string[], notify: Notify) {
-    this.#namesOf = namesOf;
-    this.#notify = notify;
-  }
-
-  noteRead(name: string): void {
-    const at = this.#counts.length;
-    if (this.#repeatsLeft > 0 && name === this.#names.at(-1)) {
-      this.#repeatsLeft--;
-      this.#notify(name, -1);
-      return;
-    }
-    this.#repeatsLeft = 0;
-    if (at > 0 && name === this.#names[at - 1]) {
-      this.#counts[at - 1]!++;
-    } else if (at === 0 || name !== this.#names[at]) {
-      this.#names = this.#namesOf();
-      this.#counts = name === this.#names[0] ? [1] : [];
-    } else if (at < this.#names.length - 1) {
-      this.#counts.push(1);
-    } else {
-      this.#endCopy();
-    }
-  }
-
-  #endCopy(): void {
-    const names = this.#names;
-    const each = Math.min(...this.#counts);
-    this.#counts = [];
-    if (names.length >= COPIED_FIELDS_MIN) {
-      for (const name of names) {
-        this.#notify(name, name === names.at(-1) ? -1 : -each);
-      }
-      this.#repeatsLeft = each - 1;
-    }
-  }
+function interceptHeaders(headers: Headers, listener: ReadListener): void {
+  interceptLookups(headers, (name) => {
+    listener.note(name);
+  });
 }
 
 /** Counts the names of a hit's `Vary` as reads of `fields`, for a cache around this one. */
 export function repeatReads(vary: readonly string[], fields: object): void {
   for (const name of vary) {
-    audiences.get(fields)?.forEach((notify) => {
-      notify(name);
-    });
+    audiences.get(fields)?.note(name);
   }
 }
 
