@@ -321,6 +321,26 @@ test("Hono: a copy keeps the request's signal and symbols, and cf without the pl
   assert.throws(() => raw.cf.city, /headers: \['cf-ipcity'\]/);
 });
 
+test("Hono: Netlify's context has only the listed cookies, and no place", async () => {
+  const sent = { session: 'ada', cart: '1' };
+  const context = { cookies: { get: (name) => sent[name] }, geo: { city: 'Kiel' }, ip: 'a' };
+  const app = new Hono().use(forHono.cleanRequest(clean)).get('/', (it) => it.text('a'));
+  await app.request('/', { headers: { cookie: 'cart=1; session=ada' } }, { context });
+  assert.deepEqual(Object.keys(sent).map(context.cookies.get), ['ada', undefined]);
+  assert.throws(() => context.geo, /headers: \['x-nf-geo'\]/);
+});
+
+test('Hono: the request in the eventContext of Cloudflare Pages is the cleaned one', async () => {
+  const { Hono: Hono4 } = need('hono4');
+  const app = new Hono4().use(forHono.cleanRequest(clean)).get('/', (context) => {
+    const { url, headers } = context.env.eventContext.request;
+    return context.json([url, headers.get('cookie')]);
+  });
+  const request = new Request('http://shop.test/?gclid=1', { headers: visitor('ada') });
+  const response = await need('hono4/cloudflare-pages').handle(app)({ request, env: {} });
+  assert.deepEqual(await response.json(), ['http://shop.test/', null]);
+});
+
 test('responseCache in Hono: stores the page of a cleaned copy without Node, too', async () => {
   const cache = createCache({ shared: true, storage: 'memory' });
   const app = new Hono().use(forHono.cleanRequest(clean));

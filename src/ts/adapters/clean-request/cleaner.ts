@@ -96,10 +96,8 @@ export class Cleaner {
     if (at === -1) {
       return url;
     }
-    const kept = url
-      .slice(at + 1)
-      .split('&')
-      .filter((pair) => this.#keepsParameter(nameOfParameter(pair)));
+    const pairs = url.slice(at + 1).split('&');
+    const kept = pairs.filter((pair) => this.#keepsParameter(nameOfParameter(pair)));
     return kept.length === 0 ? url.slice(0, at) : `${url.slice(0, at)}?${kept.join('&')}`;
   };
 
@@ -111,14 +109,13 @@ export class Cleaner {
       const kind = this.#kindOf(name);
       if (kind === 'kept') {
         kept.push([name, headers[name]]);
-      } else if (kind !== 'other') {
+      } else if (kind === 'origin' || kind === 'device') {
         changes.set(name, '');
-      } else if (name === 'cookie') {
-        changes.set(name, this.#cookies(joined(headers[name])));
-      } else if (name === 'accept' && String(headers[name]).startsWith(PAGE_TYPES_START)) {
-        changes.set(name, PAGE_TYPES);
-      } else if (BY_VALUE.get(name)?.test(String(headers[name])) === true) {
-        changes.set(name, '');
+      } else if (kind === 'by value') {
+        const value = this.#newValueOf(name, headers[name]);
+        if (value !== undefined) {
+          changes.set(name, value);
+        }
       }
     }
     if (this.#languages !== undefined && this.#kindOf('accept-language') !== 'kept') {
@@ -136,7 +133,12 @@ export class Cleaner {
     return !isReplaced && this.#kindOf(name) === 'origin';
   }
 
-  readonly #kindOf = memoized((name): 'kept' | 'origin' | 'device' | 'other' => {
+  /** Whether a field is of a kind that is removed from some requests. */
+  mayRemove(name: string): boolean {
+    return this.#kindOf(name) !== 'other';
+  }
+
+  readonly #kindOf = memoized((name): 'kept' | 'origin' | 'device' | 'by value' | 'other' => {
     if (name === KEPT_FIELD) {
       // A client must not choose it.
       return 'device';
@@ -147,8 +149,23 @@ export class Cleaner {
     if (this.#ofOrigin.test(name)) {
       return 'origin';
     }
+    if (name === 'cookie' || name === 'accept' || BY_VALUE.has(name)) {
+      return 'by value';
+    }
     return this.#ofDevice.test(name) ? 'device' : 'other';
   });
+
+  /** Returns `undefined` if the field stays as it is. */
+  #newValueOf(name: string, value: RequestFields[string]): string | undefined {
+    if (name === 'cookie') {
+      return this.#cookies(joined(value));
+    }
+    if (name === 'accept') {
+      const isOfBrowser = value !== PAGE_TYPES && String(value).startsWith(PAGE_TYPES_START);
+      return isOfBrowser ? PAGE_TYPES : undefined;
+    }
+    return BY_VALUE.get(name)!.test(String(value)) ? '' : undefined;
+  }
 
   #keepsParameter(name: string): boolean {
     const covers = (listed: string): boolean => name === listed || name.startsWith(`${listed}[`);
@@ -182,7 +199,8 @@ const joined = (cookies: string | string[] = ''): string =>
 
 /** Returns the decoded name of a pair such as `page=2`. */
 function nameOfParameter(pair: string): string {
-  const name = pair.split('=', 1)[0]!;
+  const end = pair.indexOf('=');
+  const name = end === -1 ? pair : pair.slice(0, end);
   return /[%+]/.test(name) ? (new URLSearchParams(`&${name}`).keys().next().value ?? '') : name;
 }
 

@@ -35,8 +35,10 @@ export function filtersOf(names: unknown, label = 'names', usage = USAGE): Cooki
     }
     starts.push(...PREFIXES.map((prefix) => prefix + name));
   }
+  const listed = [...(names as string[])];
   const analytics = anyOf(analyticsCookies, '');
   const isListed = (cookie: string): boolean => starts.some((start) => cookie.startsWith(start));
+  const ofListed = keeping(isListed);
   const mayHaveBeenRead = (cookie: string): boolean => {
     if (cookie === '' || analytics.test(cookie.split('=', 1)[0]!)) {
       return false;
@@ -49,7 +51,8 @@ export function filtersOf(names: unknown, label = 'names', usage = USAGE): Cooki
     return true;
   };
   return {
-    first: keeping(isListed),
+    // A guest's header has none of the names, and need not be parsed.
+    first: (header) => (listed.some((name) => header.includes(name)) ? ofListed(header) : ''),
     late: keeping((cookie) => isListed(cookie) || mayHaveBeenRead(cookie)),
   };
 }

@@ -146,7 +146,8 @@ function isFirst(middleware: unknown, request: Request): boolean {
   if (app === undefined || app.parent !== undefined || (listener ?? app) !== app) {
     return false;
   }
-  const path = target.split('?', 1)[0]!;
+  const queryAt = target.indexOf('?');
+  const path = queryAt === -1 ? target : target.slice(0, queryAt);
   const mayHaveRun = (layer: Layer): boolean =>
     // Express sets `route` before it calls one.
     layer.route === undefined ? !!layer.match(path) || !PLAIN.test(target) : route !== undefined;

@@ -8,8 +8,8 @@ import { refuseRead, type Cleaner } from './cleaner.js';
 
 /** What a request of Node has lost. */
 export interface Lost {
-  /** The former values of its fields. */
-  readonly values: ReadonlyMap<string, unknown>;
+  /** The names and the former values of its changed fields. */
+  readonly fields: readonly (readonly [name: string, value: unknown])[];
   readonly socket: { readonly destroyed?: boolean } | null | undefined;
   readonly response: { readonly writableEnded?: boolean } | undefined;
 }
@@ -68,14 +68,16 @@ export function guardFields(cleaner: Cleaner, fields: object, lost?: Lost): void
 function trapsOf(cleaner: Cleaner): ProxyHandler<object> {
   return {
     get(parent, name, fields: object) {
+      if (typeof name !== 'string' || !cleaner.mayRemove(name)) {
+        return Reflect.get(parent, name, fields) as unknown;
+      }
       const lost = lostOf(fields);
-      const isOver = lost?.response?.writableEnded === true;
-      if (isOver && lost.values.has(name as string)) {
-        return lost.values.get(name as string);
+      if (lost?.response?.writableEnded === true) {
+        const field = lost.fields.find(([it]) => it === name);
+        return field === undefined ? (Reflect.get(parent, name, fields) as unknown) : field[1];
       }
       // A logger also runs when its client has left, and an error there would end the process.
-      const mayThrow = !isOver && lost?.socket?.destroyed !== true;
-      if (mayThrow && typeof name === 'string' && cleaner.forbids(name)) {
+      if (cleaner.forbids(name) && lost?.socket?.destroyed !== true) {
         refuseRead(name);
       }
       return Reflect.get(parent, name, fields) as unknown;

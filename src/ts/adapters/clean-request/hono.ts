@@ -3,7 +3,7 @@
 import { CLEANED } from '../../base/symbols.js';
 import { copyRequest } from '../../http/rules/copy-request.js';
 import { incomingOf, isOfClient, outgoingOf, type HonoContext } from '../hono-context.js';
-import { interceptCopies, interceptRequestIp, nodeOfSrvx } from '../hono-reads.js';
+import { interceptCopies, interceptRequestIp, netlifyOf, nodeOfSrvx } from '../hono-reads.js';
 import { interceptLookups } from '../intercept.js';
 import { changeEventFields, changeEventQuery, eventIn } from '../lambda-event.js';
 import {
@@ -41,6 +41,9 @@ interface Handler {
 /** The result of Hono's router, whose first item has the first handler. */
 type Matches = readonly [matches?: readonly [first?: readonly [route?: readonly [Handler?]]]];
 
+/** The field that says the same as Netlify's `context.geo`. */
+const NETLIFY_GEO = 'x-nf-geo';
+
 /** What a copy of a request takes from the original. All but the first are those of srvx. */
 const FORWARDED = ['signal', 'runtime', 'context', 'waitUntil', 'ip'];
 
@@ -56,14 +59,14 @@ const FORWARDED = ['signal', 'runtime', 'context', 'waitUntil', 'ip'];
  *
  * It removes the cookies that you do not list, click ids, `User-Agent`, client hints, `Referer`,
  * and the visitor's language, country and city. Reading one of the last three throws an error that
- * names the option to pass, also in Cloudflare's `request.cf`. The visitor's address and unknown
- * headers stay. All browsers get the same `Accept`.
+ * names the option to pass, also in Cloudflare's `request.cf` and Netlify's `context.geo`. The
+ * visitor's address and unknown headers stay. All browsers get the same `Accept`.
  *
  * Make it the first middleware of the outermost app. After or inside other middleware, and inside
  * Express, it does nothing and logs a warning. It does not notice a function around `app.fetch`, or
  * a `mount` outside Node. If such code reads a cookie that is then removed, that user's response is
- * shared with everybody. The same holds for what a platform other than Node and Lambda puts into
- * `env`, such as the `context.cookies` of Netlify.
+ * shared with everybody. The same holds for a copy of the request in `env`, except on Node, AWS
+ * Lambda, Netlify and Cloudflare Pages.
  * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT` if `cookies` is missing or an option is wrong.
  */
 export function cleanRequest(
@@ -116,12 +119,19 @@ function isFirstHandler(middleware: unknown, { req }: HonoContext): boolean {
 function clean(cleaner: Cleaner, context: HonoContext): void {
   const req: Req = context.req;
   const original = req.raw;
+  const ofSrvx = nodeOfSrvx(original);
+  const incoming = (incomingOf(context) ?? ofSrvx?.req) as NodeMessage | undefined;
+  const isNew = incoming !== undefined && !isCleaned(incoming);
+  // First, since servers on Node build the `Headers` from it at their first use.
+  if (isNew) {
+    cleanFields(cleaner, incoming, outgoingOf(context) ?? ofSrvx?.res);
+  }
   const fields = Object.create(null) as Record<string, string>;
   original.headers.forEach((value, name) => (fields[name] = value));
   const changes = cleaner.changesOf(fields);
   const url = cleaner.cleanUrl(original.url);
   if (url !== original.url || !tryToChange(original.headers, changes)) {
-    const copy = copyOf(original, url);
+    const copy = copyOf(original, url, incoming === undefined ? original.redirect : 'follow');
     tryToChange(copy.headers, changes);
     req.raw = copy;
     // Bun knows only the address of its own request.
@@ -138,10 +148,8 @@ function clean(cleaner: Cleaner, context: HonoContext): void {
     guardFields(cleaner, copy);
   });
   hideLocation(cleaner, original, req.raw);
-  const ofSrvx = nodeOfSrvx(original);
-  const incoming = (incomingOf(context) ?? ofSrvx?.req) as NodeMessage | undefined;
-  if (incoming !== undefined && !isCleaned(incoming)) {
-    cleanFields(cleaner, incoming, outgoingOf(context) ?? ofSrvx?.res);
+  cleanEnv(cleaner, context, original);
+  if (isNew) {
     cleanTarget(cleaner, incoming);
   }
   const event = eventIn(context.env);
@@ -167,10 +175,14 @@ function tryToChange(headers: Headers, changes: FieldChanges): boolean {
   }
 }
 
-/** Returns a copy of a GET or HEAD request with another URL. */
-function copyOf(original: Request, url: string): Request {
-  const { method, headers, redirect } = original;
-  const copy = new Request(url, { method, headers: new Headers(headers), redirect });
+/**
+ * Returns a copy of a GET or HEAD request with another URL. Servers on Node have the default
+ * `redirect`, and would build a whole `Request` to say so.
+ */
+function copyOf(original: Request, url: string, redirect: Request['redirect']): Request {
+  const headers: [string, string][] = [];
+  original.headers.forEach((value, name) => headers.push([name, value]));
+  const copy = new Request(url, { method: original.method, headers, redirect });
   // Frameworks such as Astro keep their state under registered symbols.
   const symbols = Object.getOwnPropertySymbols(original).filter((it) => Symbol.keyFor(it));
   for (const name of [...FORWARDED, ...symbols].filter((it) => it in original)) {
@@ -179,6 +191,31 @@ function copyOf(original: Request, url: string): Request {
     Object.defineProperty(copy, name, { configurable: true, get, set });
   }
   return copy;
+}
+
+/** Hides in the `env` of Netlify and Cloudflare Pages what the request no longer has. */
+function cleanEnv(cleaner: Cleaner, { env, req }: HonoContext, original: Request): void {
+  const { raw } = req;
+  const ofPages = (env as { eventContext?: { request?: Request } } | undefined)?.eventContext;
+  if (ofPages?.request === original) {
+    Reflect.set(ofPages, 'request', raw);
+  }
+  const netlify = netlifyOf(env);
+  if (netlify === undefined) {
+    return;
+  }
+  if (cleaner.forbids(NETLIFY_GEO)) {
+    Reflect.defineProperty(netlify, 'geo', {
+      enumerable: false,
+      get: () => refuseRead(NETLIFY_GEO),
+    });
+  }
+  const { cookies } = netlify;
+  const get = cookies.get.bind(cookies);
+  const isKept = (name: string): boolean =>
+    (raw.headers.get('cookie') ?? '').split('; ').some((it) => it.startsWith(`${name}=`));
+  const getKept = (name: string): string | undefined => (isKept(name) ? get(name) : undefined);
+  cookies.get = getKept;
 }
 
 /** Gives a request the `cf` of Cloudflare, without what the fields no longer say. */

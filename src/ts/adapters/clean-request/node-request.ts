@@ -35,12 +35,14 @@ export const isCleaned = (request: object): boolean => CLEANED in request;
 export function cleanFields(cleaner: Cleaner, request: NodeMessage, response: unknown): void {
   const { headers, socket } = request;
   const changes = cleaner.changesOf(headers);
-  const values = new Map<string, unknown>();
+  const fields: [string, unknown][] = [];
   for (const name of changes.keys()) {
-    values.set(name, name === 'cookie' ? undefined : headers[name]);
+    if (name !== 'cookie') {
+      fields.push([name, headers[name]]);
+    }
   }
   request[CLEANED] = true;
-  const lost = { values, socket, response: response as Lost['response'] };
+  const lost = { fields, socket, response: response as Lost['response'] };
   // First, since V8 makes a new class for each object that gets a prototype after a `delete`.
   guardFields(cleaner, headers, lost);
   changeFields(request, changes);
@@ -48,10 +50,12 @@ export function cleanFields(cleaner: Cleaner, request: NodeMessage, response: un
 
 /** Cleans the query of a request. */
 export function cleanTarget({ cleanUrl }: Cleaner, request: NodeMessage): void {
-  for (const name of ['url', 'originalUrl'] as const) {
-    if (request[name]?.includes('?') === true) {
-      request[name] = cleanUrl(request[name]);
-    }
+  const { url, originalUrl } = request;
+  if (url?.includes('?') === true) {
+    request.url = cleanUrl(url);
+  }
+  if (originalUrl?.includes('?') === true) {
+    request.originalUrl = originalUrl === url ? request.url! : cleanUrl(originalUrl);
   }
   const event = eventOf(request);
   if (event !== undefined) {
@@ -86,11 +90,12 @@ function changeFields(request: NodeMessage, changes: FieldChanges): void {
   for (let at = 0; at < rawHeaders.length; at += 2) {
     const spelling = rawHeaders[at]!;
     const name = lowerCaseOf(spelling);
-    if (changes.has(name)) {
-      spellings.set(name, spelling);
-    } else {
+    const value = changes.get(name);
+    if (value === undefined) {
       rawHeaders[length++] = spelling;
       rawHeaders[length++] = rawHeaders[at + 1]!;
+    } else if (value !== '') {
+      spellings.set(name, spelling);
     }
   }
   rawHeaders.length = length;
