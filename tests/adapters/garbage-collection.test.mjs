@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { Readable } from 'node:stream';
 import test from 'node:test';
 
-import { collectGarbage, runFinalizers } from '../lib/garbage.mjs';
+import { collectGarbage, runFinalizers, untilCollected } from '../lib/garbage.mjs';
 import { reply, startOrigin } from '../lib/servers/origin.mjs';
 import { until } from '../lib/wait.mjs';
 import { load } from './lib/apps.mjs';
@@ -28,6 +28,19 @@ test('responseCache of Fastify stores a proxied body that a slow hook delays', a
   app.get('/', () => fetch(origin.url));
   for (let visit = 0; visit < 2; visit++) assert.equal((await app.inject('/')).body, 'high tide');
   assert.equal(origin.asked.length, 1);
+});
+
+test('responseCache of Hono does not keep the env of a handler that never ends', async () => {
+  const app = new Hono();
+  app.use(forHono.responseCache(app, newCache()));
+  let env;
+  app.get('/', (context) => {
+    env = new WeakRef(context.env);
+    return new Promise(() => {});
+  });
+  void app.request('/', { headers: { 'cache-control': 'no-store' } }, {});
+  await until('the handler runs', () => env !== undefined);
+  await untilCollected('the env', [env]);
 });
 
 for (const [method, headers] of [

@@ -27,8 +27,6 @@ export interface Call {
   readonly refills: Refills;
   /** The request as it arrived, if the app gets it with validators. */
   readonly poll: Asked | undefined;
-  /** Whether it has reached the cache. */
-  isClaimed: boolean;
   finish: Finish | undefined;
 }
 
@@ -44,6 +42,7 @@ const watched = new WeakMap<HonoApp, Calls>();
 /** The calls of one app. */
 export class Calls {
   readonly #byRequest = new WeakMap<Request, Call>();
+  /** The calls that have not reached the cache. A handler that hangs must not stay in memory. */
   readonly #open = new Set<Call>();
   readonly #refills = new Refills();
   readonly #fetch: HonoApp['fetch'];
@@ -68,7 +67,7 @@ export class Calls {
     const given = (raw as { [CLEANED]?: Request })[CLEANED] ?? raw;
     const call = this.#byRequest.get(given) ?? this.#find(context);
     if (call !== undefined) {
-      call.isClaimed = true;
+      this.#open.delete(call);
     }
     return call;
   }
@@ -76,7 +75,7 @@ export class Calls {
   /** Middleware may have replaced the request. Needs a unique match: a wrong one could deadlock. */
   #find(context: HonoContext): Call | undefined {
     const { url } = context.req.raw;
-    let found = [...this.#open].filter((call) => !call.isClaimed && call.request!.url === url);
+    let found = [...this.#open].filter((call) => call.request!.url === url);
     if (found.length > 1) {
       const scope = executionOf(context) ?? context.env;
       found = found.filter((call) => call.scope === scope);
@@ -106,7 +105,6 @@ export class Calls {
       hasExecution: rest[1] !== undefined,
       refills: this.#refills,
       poll,
-      isClaimed: false,
       finish: undefined,
     };
     this.#byRequest.set(request, call);
