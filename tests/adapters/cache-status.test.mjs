@@ -51,6 +51,66 @@ for (const [name, start] of Object.entries(SITES)) {
   });
 }
 
+for (const name of ['responseCache in Hono', 'responseCache in Fastify']) {
+  const start = SITES[name];
+  /** Resolves with the `Cache-Status` of requests that the cache does not answer. */
+  const saidOfSkipped = async (get) => [
+    (await get('/', {}, 'OPTIONS')).said,
+    (await get('/', {}, 'POST')).said,
+    (await get('/', { upgrade: 'other' })).said,
+  ];
+
+  test(`${name}: a request that the cache skips has Cache-Status too`, async (t) => {
+    const get = await start(t, { page, fields: { 'cache-status': 'origin;hit' } });
+    assert.deepEqual(await saidOfSkipped(get), [
+      'origin;hit, tidecache;fwd=method;fwd-status=200',
+      'origin;hit, tidecache;fwd=method;fwd-status=200',
+      'origin;hit, tidecache;fwd=bypass;fwd-status=200;detail=request',
+    ]);
+    assert.match((await get('/', {}, 'HEAD')).said, /^origin;hit, tidecache;fwd=[^,]*$/);
+  });
+
+  test(`${name}: cacheStatus renames or removes the member of a skipped request`, async (t) => {
+    const named = await start(t, { page, options: { cacheStatus: 'shop' } });
+    for (const said of await saidOfSkipped(named)) assert.match(said, /^shop;fwd=/);
+    const silent = await start(t, { page, options: { cacheStatus: false } });
+    assert.deepEqual(await saidOfSkipped(silent), [undefined, undefined, undefined]);
+  });
+}
+
+test("responseCache: Cache-Status says unseen of what is written to Node's response", async (t) => {
+  const cacheOf = () => need('tidecache/http').createCache({ shared: true, storage: 'memory' });
+  const hono = new (need(HONO).Hono)();
+  hono.use(need('tidecache/hono').responseCache(hono, cacheOf())).get('/', ({ env }) => {
+    env.outgoing.writeHead(200, FRESH).end('a');
+    return need('@hono/node-server/utils/response').RESPONSE_ALREADY_SENT;
+  });
+  const fastify = need('fastify')();
+  await fastify.register(need('tidecache/fastify').responseCache, { cache: cacheOf() });
+  fastify.get('/', (_, reply) => void reply.hijack().raw.writeHead(200, FRESH).end('a'));
+  await fastify.listen({ host: HOST, port: 0 });
+  for (const server of [await serveHono(hono), fastify.server]) {
+    const { said, body } = await (await clientOf(t, server))('/');
+    assert.deepEqual([said, body], ['tidecache;fwd=miss;fwd-status=200;detail=unseen', 'a']);
+  }
+});
+
+test('responseCache: Cache-Status says streaming while the cache has not decided', async () => {
+  const cache = need('tidecache/http').createCache({ shared: true, storage: 'memory' });
+  const release = gate();
+  const slow = (network) => {
+    const inner = cache.fetch(network, new (need('tidecache/http').CacheFirst)());
+    const late = (...given) => inner(...given).finally(() => release);
+    return Object.assign(late, inner);
+  };
+  const app = new (need(HONO).Hono)();
+  app.use(need('tidecache/hono').responseCache(app, { fetch: slow }));
+  app.get('/', (context) => context.text('a', 200, FRESH));
+  const { headers } = await app.request('/');
+  release.open();
+  assert.equal(headers.get('cache-status'), 'tidecache;fwd=miss;fwd-status=200;detail=streaming');
+});
+
 /** Resolves with `Cache-Status` of a stream, and lets it go on once its head has arrived. */
 async function saidOfStream(get, headSeen) {
   const [response] = await once(open(get.address, '/'), 'response');

@@ -8,7 +8,7 @@
 
 import { FieldMap, type NodeFields } from './field-map.js';
 import type { Head } from './heads.js';
-import { withGiven } from './written-head.js';
+import { hasHooks, withGiven } from './written-head.js';
 
 type Method = (...given: unknown[]) => unknown;
 
@@ -16,6 +16,7 @@ type Method = (...given: unknown[]) => unknown;
 interface Response {
   readonly headersSent: boolean;
   getHeaders(): NodeFields;
+  getHeader(name: string): NodeFields[string];
   writeHead: Method;
   setHeader: Method;
   appendHeader?: Method;
@@ -42,7 +43,7 @@ export function addToHead(target: object, additions: Additions): () => void {
   if (writeHead === undefined) {
     return () => undefined;
   }
-  const wasHooked = Object.hasOwn(response, 'writeHead');
+  const wasHooked = hasHooks(response);
   let isDue = true;
   const adding = (...given: unknown[]): unknown => {
     if (!isDue || response.headersSent) {
@@ -58,10 +59,9 @@ export function addToHead(target: object, additions: Additions): () => void {
   response.writeHead = adding;
   return () => {
     isDue = false;
-    if (response.writeHead === adding && wasHooked) {
+    if (response.writeHead === adding) {
+      // After a `delete`, V8 would be slow with all of the response.
       response.writeHead = writeHead;
-    } else if (response.writeHead === adding) {
-      Reflect.deleteProperty(response, 'writeHead');
     }
   };
 }
@@ -82,7 +82,7 @@ class StatusField {
     this.#additions = additions;
   }
 
-  start(hasHooks: boolean): void {
+  start(isHooked: boolean): void {
     const { headers } = this.#head;
     if (this.#additions.isForUser && headers.get('cache-control') === null) {
       headers.append('cache-control', 'private');
@@ -90,7 +90,7 @@ class StatusField {
     }
     this.#update();
     // A field that is passed to `writeHead` replaces the one that was set.
-    if (this.#member !== undefined && (hasHooks || headers.get(NAME) !== null)) {
+    if (this.#member !== undefined && (isHooked || headers.get(NAME) !== null)) {
       this.#follow('setHeader');
       this.#follow('appendHeader');
       this.#follow('removeHeader');
@@ -118,7 +118,7 @@ class StatusField {
   /** Copies a field of the response into the head. Returns whether that has changed. */
   #takeOver(name: string): boolean {
     const { headers } = this.#head;
-    const now = FieldMap.ofNode({ [name]: this.#response.getHeaders()[name] });
+    const now = FieldMap.ofNode({ [name]: this.#response.getHeader(name) });
     const isSame =
       name === 'set-cookie' ? now.hasCookiesOf(headers) : now.get(name) === headers.get(name);
     if (name === 'set-cookie') {
@@ -133,8 +133,9 @@ class StatusField {
   #update(): void {
     const member = this.#additions.statusFor(this.#head);
     if (member !== undefined) {
-      const present = [this.#response.getHeaders()[NAME] ?? []].flat().join(', ').split(', ');
-      const others = present.filter((it) => it !== '' && it !== this.#member);
+      const present = this.#response.getHeader(NAME);
+      const members = present === undefined ? [] : [present].flat().join(', ').split(', ');
+      const others = members.filter((it) => it !== '' && it !== this.#member);
       this.#member = member;
       this.#setHeader(NAME, [...others, member].join(', '));
     }

@@ -170,7 +170,8 @@ test('odd paths and Host headers do not get the response of another URL', async 
   const strange = ['/open/../price', '/open/%2e%2e/price'];
   for (const path of strange) assert.match((await ask(path)).body, /^call/);
   for (const host of ['x/price?', 'x@y', 'x#']) {
-    assert.equal((await ask('/price', { headers: { host } })).headers['cache-status'], undefined);
+    const { headers } = await ask('/price', { headers: { host } });
+    assert.match(headers['cache-status'], /;fwd=bypass;.*detail=request$/);
   }
 });
 

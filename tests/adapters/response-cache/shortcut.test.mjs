@@ -91,6 +91,9 @@ async function traceOf(steps, start, options, wrap) {
     now += step.ms;
     const answer = await ask(step.headers, step);
     delete answer.fields.date;
+    // Fastify reports these requests itself, for which a wrapper hides the cache's name.
+    const isSkipped = start === FRAMEWORKS.Fastify && step.method !== 'GET';
+    if (isSkipped) delete answer.fields['cache-status'];
     // Fastify responds to a write before the cache starts to remove the invalidated responses.
     await new Promise(setImmediate);
     await cache.settled();

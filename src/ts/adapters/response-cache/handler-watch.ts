@@ -12,7 +12,9 @@ import {
   ignoresField,
   isRefused,
   passUnstored,
+  reportOf,
   storeResponse,
+  withMember,
   type BodyCopy,
   type BodyWatch,
   type HandlerRun,
@@ -79,6 +81,10 @@ export class HandlerWatch implements BodyWatch {
     const read = this.#allReads().fields;
     this.#vary = [...named, ...read];
     const status = await storeResponse(this.#run, made, offered, copy, read);
+    if (status === undefined) {
+      const member = reportOf(this.#cache, 'undecided').statusFor(offered);
+      return member && withDetail(withMember(offered, member), this.#reason);
+    }
     if (!status?.split(',').at(-1)!.includes(';stored')) {
       return status ? withDetail(status, this.#reason) : undefined;
     }
