@@ -5,7 +5,8 @@
  */
 
 import { describe } from '../shell/trouble';
-import { explain, type Explanation, type Question } from './explain';
+import { explain } from './explain';
+import type { Explanation, Question } from './explanation';
 
 /** What the worker posts to the port that came with a question. */
 export type Reply = { readonly explanation: Explanation } | { readonly trouble: string };

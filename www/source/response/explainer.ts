@@ -1,6 +1,6 @@
 /** Asks the workers that run the cache: one as in a browser, and one as on a server. */
 
-import type { Explanation, Question } from './explain';
+import type { Explanation, Question } from './explanation';
 import type { Reply } from './explain-worker';
 
 /** Starts each worker at its first question. */

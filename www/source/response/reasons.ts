@@ -1,6 +1,6 @@
 /** Puts into words why a cache has asked the server. Its events only say that it has. */
 
-import type { Question, Span } from './explain';
+import type { Question, Span } from './explanation';
 import { inWords } from './time-line';
 import type { Trial } from './trial';
 

@@ -7,7 +7,7 @@ import { Panel } from '../shell/panel';
 import { sayMeaning, slider } from '../shell/slider';
 import { fillTable, write } from '../shell/table';
 import { describe } from '../shell/trouble';
-import type { Explanation, Question } from './explain';
+import type { Explanation, Question } from './explanation';
 import { Explainer } from './explainer';
 import { readPastes, UnreadablePaste } from './paste.mjs';
 import { drawTimeLine, inWords } from './time-line';

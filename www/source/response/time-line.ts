@@ -1,7 +1,7 @@
 /** Draws the timeline of a response: its freshness lifetime, followed by its stale windows. */
 
 import { shape } from '../shell/svg';
-import type { Explanation } from './explain';
+import type { Explanation } from './explanation';
 
 const [BAR, THICK] = [28, 24];
 /** Where the last window ends, in percent of the line. */
