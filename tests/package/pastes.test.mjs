@@ -17,6 +17,7 @@ const plain = written((name, value) => `${name}: ${value}`);
 const below = (colon, fields) => written((name, value) => `${name}${colon}\n${value}`, fields);
 const marked = (mark, text) => text.replace(/^/gm, `${mark} `);
 const named = (fields) => fields.map(([name, value]) => ({ name, value }));
+const spaced = (text) => text.replaceAll('\n', '\n\n');
 const json = (value) => JSON.stringify(value, null, '\t');
 
 const HEAD = `HTTP/1.1 404 Not Found\n${plain}`;
@@ -72,6 +73,16 @@ const EXCHANGES = {
   "Safari's panel":
     `Summary\nURL: https://a.example/a\nStatus: 404\n\nRequest\n:method: PUT\n:path: /a\n` +
     `Accept: text/html\n\nResponse\n:status: 404\n${plain}`,
+  "Safari's panel after a redirect, with a query":
+    'Summary\nURL: https://a.example/old\nURL: https://a.example/a\nStatus: 404\n' +
+    'Source: Network\nAddress: 127.0.0.1:443\nInitiator:\napp.js:1:20\n\n' +
+    'Request\nGET /old\nCookie: a=1\n\nRedirect Response\n301 Moved Permanently\nAge: 9\n\n' +
+    `Request\n:method: PUT\n:path: /a\nAccept: text/html\n\nResponse\n:status: 404\n${plain}\n\n` +
+    'Query String Parameters\nage: 9\n\nRequest Data\nMIME Type: text/plain\nRequest Data:',
+  'curl -v with empty lines': spaced(VERBOSE),
+  "Chrome's panel with empty lines": spaced(chrome(':')),
+  'a request and its response with empty lines': spaced(`${REQUEST}\n${HEAD}`),
+  'curl -i with its command': `$ curl -siXPUT -H 'Accept: text/html' https://a.example/a\n${HEAD}`,
   'a HAR entry': json({
     time: 3,
     request: { method: 'PUT', url: '/a', headers: named(ASKED), cookies: [] },
@@ -91,6 +102,18 @@ const RESPONSES = {
   "a proxy's tunnel with a length": `HTTP/1.1 200 OK\nContent-Length: 0\n\n${HEAD}`,
   'a prompt of two lines': `me@box MINGW64 ~\n$ curl -i a.example\n${HEAD}`,
   'a prompt that ends with the folder': `➜  ~ curl -i a.example\n${HEAD}`,
+  'an empty line after each header': `${spaced(HEAD)}\n\n\n\n<p>age: 9</p>`,
+  'an empty line after the status': HEAD.replace('\n', '\n\n'),
+  'an empty line among the headers': `${HEAD.replace('\nvary', '\n \nvary')}\n\n{}`,
+  'redirects with empty lines': spaced(`HTTP/1.1 301 Moved\nAge: 9\n${HEAD}`),
+  "Safari's panel of a response from its memory":
+    'Summary\nURL: https://a.example/a\nStatus: 404 Not Found\nSource: Memory Cache\n\n' +
+    `Request\nNo request, served from the memory cache.\n\nResponse\n${plain}`,
+  "Safari's panel of a response from its disk": `Status: 404\nRequest\nNo request, served from the disk cache.\nResponse\n${plain}`,
+  "Chrome's panel with early hints": chrome(':').replace(
+    'Response Headers',
+    'Early Hints Headers\nage:\n9\nResponse Headers',
+  ),
   'a progress meter': METER + HEAD,
   'a progress meter with blank times': `${BLANK_METER}\n${HEAD}`,
   'indented lines': `\n${marked(' ', HEAD)}`,
@@ -114,6 +137,8 @@ const RESPONSES = {
 const WITHOUT_STATUS = {
   'plain lines': plain,
   'plain lines and a body': `${plain}\n\nage: 9`,
+  'plain lines with empty lines': spaced(plain),
+  'two lines each with empty lines': spaced(below(':')),
   'two lines each': below(':'),
   'two lines each without colons': below(''),
   'a part of curl -v': marked('<', plain),
@@ -137,7 +162,10 @@ for (const [form, text] of Object.entries(EXCHANGES)) {
       const path = request.path.replace('https://a.example', '');
       assert.deepEqual({ ...request, path }, expected);
     }
-    assert.match(readPastes('GET /b', text).notes.join(), /comes with a request/);
+    assert.equal(readPastes(text, '').response.status, 404);
+    assert.match(readPastes('GET /b', text).warnings.join(), /comes with another request: PUT/);
+    assert.match(readPastes(text, '200').warnings.join(), /comes with another response/);
+    assert.deepEqual(readPastes(text, text).warnings, []);
   });
 }
 
@@ -197,8 +225,54 @@ test('a paste that cannot be read is an error that names its field and the cause
     ['GET /a', 'HTTP/1.1 100 Continue', 'response', /100 is no final status/],
     ['GET /a', '{ "headers": [', 'response', /JSON, but is not complete/],
     [HEAD, HEAD, 'request', /this is a response/],
-    ["curl 'https://a.example' \\\n  -H 'a: b'", HEAD, 'request', /run it with -v/],
+    ['', "curl 'https://a.example' \\\n  -H 'a: b'", 'response', /run it with -v/],
+    [
+      '',
+      `curl -iL -d a a.example\nHTTP/1.1 302 Found\n\n${HEAD}`,
+      'response',
+      /changed the method/,
+    ],
   ]) {
     assert.throws(() => readPastes(request, response), { field, message });
+  }
+});
+
+test('a body that may be a header is named in a warning, and Content-Length marks a body', () => {
+  for (const text of [
+    '200\nETag: "a"\n\nage: 9',
+    '200\nContent-Length: 24\n\nCache-Control: no-store\n',
+  ]) {
+    const { response, warnings } = readPastes('', text);
+    assert.equal(response.headers.length, 1, text);
+    assert.match(warnings.join(), /is taken as a part of the body/, text);
+  }
+  const { request, notes } = readPastes('GET /a\nHost: a\n\nAuthorization: Bearer a', '200');
+  assert.equal(request.headers.length, 2);
+  assert.match(notes.join(), /after an empty line are read as headers/);
+});
+
+test("the method and the status of a panel's summary count in either field", () => {
+  const summary = below(':', GENERAL);
+  assert.equal(readPastes(summary, plain).response.status, 404);
+  const { request, warnings } = readPastes('Cookie: a=1', `${summary}\n${plain}`);
+  assert.deepEqual(request, { method: 'PUT', path: '/a', headers: [['cookie', 'a=1']] });
+  assert.deepEqual(warnings, []);
+});
+
+test('a command of curl gives the method and the headers of the request', () => {
+  for (const [command, expected] of [
+    ['curl -sI a.example', 'GET'],
+    ['curl -i a.example | grep -d skip -H a:b', 'GET'],
+    [`curl -i --json '{"a": "-X"}' a.example`, 'POST'],
+    ['curl -iG -d a=1 a.example', 'GET'],
+    ['curl -i -oTd.txt --request delete a.example', 'DELETE'],
+    ['curl -iT a.txt -u ann:secret a.example', 'PUT authorization,Basic credentials'],
+    [`curl 'a.example' \\\n  -H 'a: "b"' \\\n  -b $'c=1; d=2'`, 'GET a,"b" cookie,c=1; d=2'],
+    ['curl ^"a.example^" ^\n  -H ^"a: ^\\^"b^\\^"^" ^\n  --data-raw ^"c^"', 'POST a,"b"'],
+    ['curl -H "Accept:" -H"Authorization: Bearer $T" a.example', 'GET authorization,Bearer $T'],
+  ]) {
+    for (const { request } of [readPastes(command, HEAD), readPastes('', `${command}\n${HEAD}`)]) {
+      assert.equal([request.method, ...request.headers].join(' '), expected, command);
+    }
   }
 });

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
+import { createServer as createHttp2Server } from 'node:http2';
 import { test } from 'node:test';
 import { promisify } from 'node:util';
 
@@ -83,12 +84,28 @@ async function paste(page, response, { request = 'GET /a', ...boxes } = {}) {
   }
   await page.locator('[name=request]').fill(request);
   await page.locator('[name=response]').fill(response);
+  return shownBy(page);
+}
+
+/** Resolves with what the panel shows for its present input. */
+async function shownBy(page) {
   await page.locator('.result[aria-busy=false]').first().waitFor();
-  const [verdict, reasons, notes] = await Promise.all(
-    ['.verdict', '.reasons', '.assumed'].map((part) => page.textContent(part)),
+  const [verdict, reasons, notes, warnings] = await Promise.all(
+    ['.verdict', '.reasons', '.assumed', '.doubts'].map((part) => page.textContent(part)),
   );
   const rows = await page.locator('response-panel tbody th').allTextContents();
-  return { verdict, reasons, notes, rows };
+  return { verdict, reasons, notes, warnings, rows };
+}
+
+/** Starts `server` for a test. The function that it returns runs curl, and gives both outputs. */
+async function curlFor(t, server) {
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  t.after(() => server.close());
+  return async (path, ...options) => {
+    const url = `http://127.0.0.1:${server.address().port}${path}`;
+    const all = ['-q', '--noproxy', '*', '--stderr', '-', ...options, url];
+    return (await promisify(execFile)('curl', all)).stdout;
+  };
 }
 
 test("a body's length, its text and another cache's status do not change the verdict", async () => {
@@ -123,14 +140,7 @@ test('what real curl prints is read in both fields, and its last response counts
     );
     response.end(Buffer.from('age: 99999\n< age: 99999\n\ncache-control: no-store\n'));
   });
-  await once(server.listen(0, '127.0.0.1'), 'listening');
-  t.after(() => server.close());
-  /** Resolves with both outputs of curl, as a terminal shows them. */
-  const curl = async (path, ...options) => {
-    const url = `http://127.0.0.1:${server.address().port}${path}`;
-    const all = ['-q', '--noproxy', '*', '--stderr', '-', ...options, url];
-    return (await promisify(execFile)('curl', all)).stdout;
-  };
+  const curl = await curlFor(t, server);
   await visit('response', async (page) => {
     const verbose = await curl('/a', '-sv');
     for (const output of [
@@ -154,6 +164,83 @@ test('what real curl prints is read in both fields, and its last response counts
     const { verdict, reasons } = await paste(page, reload, { request: reload });
     assert.match(verdict, SENT);
     assert.match(reasons, /because of the request: Cache-Control: no-cache/);
+  });
+});
+
+test('what curl -v prints wins over the example, in either field', async (t) => {
+  const answer = (request, response) => {
+    const headers = request.url === '/old' ? { location: '/a' } : {};
+    response.writeHead(request.url === '/old' ? 307 : 200, {
+      ...headers,
+      'cache-control': 'max-age=86400',
+    });
+    request.resume().on('end', () => response.end('ok'));
+  };
+  const curl = await curlFor(t, createServer(answer));
+  const curl2 = await curlFor(t, createHttp2Server(answer));
+  const token = ['-H', 'Authorization: Bearer a'];
+  const http2 = '--http2-prior-knowledge';
+  const post = await curl('/a', '-v', '-d', 'a');
+  await visit('response', async (page) => {
+    await page.locator('[name=shared]').check();
+    for (const [field, output, verdict, reason] of [
+      ['response', post, SENT, /a POST always goes/],
+      ['request', post, SENT, /a POST always goes/],
+      ['response', await curl('/old', '-vL', '-d', 'a'), SENT, /a POST always goes/],
+      ['response', await curl2('/a', '-v', http2, ...token), SENT, /has Authorization/],
+      ['request', await curl2('/a', '-v', http2), FRESH, /fresh/],
+      ['response', `$ curl -i -u a:b a.example\n${await curl('/a', '-i')}`, SENT, /Authorization/],
+    ]) {
+      await page.getByLabel('Example').selectOption('Immutable file');
+      await page.locator(`[name=${field}]`).fill(output);
+      const shown = await shownBy(page);
+      assert.match(shown.verdict, verdict, output);
+      assert.match(shown.reasons, reason, output);
+      assert.equal(shown.warnings, '', output);
+      assert.equal(await page.inputValue(`textarea:not([name=${field}])`), '');
+    }
+    // What the visitor has typed stays, and the verdict has a warning.
+    const { warnings } = await paste(page, post, { request: 'GET /mine' });
+    assert.match(warnings, /^The response comes with another request: POST \/a\./);
+  });
+});
+
+test("empty lines between headers and Safari's notice are read", async () => {
+  await visit('response', async (page) => {
+    const notice = 'No request, served from the memory cache.';
+    for (const [response, request, verdict] of [
+      [`HTTP/1.1 200 OK\n\nContent-Type: text/html\n\n${DAY}`, undefined, FRESH],
+      [`HTTP/1.1 200 OK\n${DAY}\n\nVary: *`, undefined, SENT],
+      [
+        `Summary\nURL: https://a.example/a\nStatus: 200\n\nRequest\n${notice}\n\nResponse\n${DAY}`,
+        '',
+        FRESH,
+      ],
+      [DAY, notice, FRESH],
+    ]) {
+      assert.match((await paste(page, response, { request })).verdict, verdict, response);
+    }
+  });
+});
+
+test('a rule that is stricter than RFC 9111 is named as such, and no other is', async () => {
+  const modified = 'Last-Modified: Fri, 23 Oct 2020 12:00:00 GMT';
+  await visit('response', async (page) => {
+    for (const [response, settings, allowed] of [
+      [`${DAY}\nSet-Cookie: a=1`, { shared: true }, 'storing this response. Another cache'],
+      [modified, { shared: true, request: 'GET /a\nCookie: a=1' }, 'storing'],
+      [`${DAY}, public\nSet-Cookie: a=1`, { shared: true }, 'serving Set-Cookie'],
+      [`${DAY}\nVary: Cookie`, {}, 'a hit'],
+      [modified, { server: true }, 'guessing'],
+      ['Cache-Control: max-age=1', { server: true, down: true }, 'serving a stale'],
+      [`${DAY}, private\nSet-Cookie: a=1`, { shared: true }, undefined],
+      [DAY, { shared: true, request: 'GET /a\nAuthorization: Bearer a' }, undefined],
+      ['Cache-Control: max-age=1, must-revalidate', { server: true, down: true }, undefined],
+    ]) {
+      const { reasons } = await paste(page, response, settings);
+      const [, said] = reasons.split('stricter than RFC 9111, which allows ');
+      assert.equal(said?.slice(0, allowed?.length), allowed, `${response}: ${reasons}`);
+    }
   });
 });
 

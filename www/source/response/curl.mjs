@@ -16,31 +16,30 @@ const PROMPT_LINES_MAX = 2;
 const VERBOSE = /^\s*([*<>] |[{}] \[\d+ bytes data\])/;
 
 /**
- * Returns the lines of a paste. Of the output of `curl -v`, it returns only the heads of the
- * requests and responses, each after a title that says which it is.
+ * Returns the lines of a paste, and the command above them or `''`. Of the output of `curl -v`, it
+ * returns only the heads of the requests and responses, each after a title that says which it is.
  * @param {string} text
- * @returns {string[]}
+ * @returns {{ command: string, lines: string[] }}
  */
-export function linesOf(text) {
+export function partsOf(text) {
   const plain = text.replace(ESCAPES, '').replace(METER_HEAD, '').replace(METER_ROW, '');
-  const lines = withoutCommand(plain.trim().split(/\r*\n|\r/));
+  const { command, lines } = splitAtCommand(plain.trim().split(/\r*\n|\r/));
   const end = lines.findIndex((line) => line.trim() === '');
   // Only the first block counts, because a body may have such lines too.
   const isVerbose = lines.slice(0, end < 0 ? undefined : end).some((line) => VERBOSE.test(line));
-  return isVerbose ? headsOf(lines) : lines;
+  return { command, lines: isVerbose ? headsOf(lines) : lines };
 }
 
 /** @param {string[]} lines */
-function withoutCommand(lines) {
-  const command = lines.slice(0, PROMPT_LINES_MAX + 1).findIndex((line) => COMMAND.test(line));
+function splitAtCommand(lines) {
+  const start = lines.slice(0, PROMPT_LINES_MAX + 1).findIndex((line) => COMMAND.test(line));
   const isOutput = (/** @type {string} */ line) => /^(HTTP\/|[*<>] |:?[\w-]+:)/.test(line);
-  if (command < 0 || lines.slice(0, command).some(isOutput)) return lines;
-  const last = lines.findIndex((line, at) => at >= command && !/[\\^`]\s*$/.test(line));
-  const first = lines.findIndex((line, at) => at > last && line.trim() !== '');
-  if (last < 0 || first < 0) {
-    throw new Error('this is a command of curl; run it with -v, and paste what it prints');
-  }
-  return lines.slice(first);
+  if (start < 0 || lines.slice(0, start).some(isOutput)) return { command: '', lines };
+  const last = lines.findIndex((line, at) => at >= start && !/^\s*$|[\\^`]\s*$/.test(line));
+  const first = lines.findIndex((line, at) => last >= 0 && at > last && line.trim() !== '');
+  const end = first < 0 ? lines.length : first;
+  const command = lines.slice(start, end).map((line) => line.replace(/[\\^`]\s*$/, ''));
+  return { command: command.join(' '), lines: lines.slice(end) };
 }
 
 /** @param {string[]} lines */

@@ -5,6 +5,7 @@
 
 import type { Explanation, Question, Span } from './explanation';
 import { whyAsked, whyNotStale } from './reasons';
+import { whereStricter } from './stricter';
 import { textOf, Trial, type Origin, type Outcome } from './trial';
 
 const VERDICTS = {
@@ -58,6 +59,7 @@ async function explainBy(trial: Trial, question: Question): Promise<Explanation>
     ...reported.flatMap((event) => (event ? [`${event.type}: ${event.reason}`] : [])),
     ...(forward === undefined ? [] : whyAsked(facts, kind === 'miss')),
     ...(kind === 'failed' && isStored ? [whyNotStale(facts)] : []),
+    ...whereStricter(facts, eventOf(first, 'refused')?.reason, kind === 'failed'),
   ];
   const stored = kindOf(up) === 'hit' ? 'fresh' : 'stale';
   const isUnusable = forward !== undefined && forward !== 'stale';

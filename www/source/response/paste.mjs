@@ -3,10 +3,13 @@
  * and `curl -v`, and what the network panels of browsers copy. A paste may have both, or several
  * of each, as after redirects. Then the last one counts.
  */
-import { linesOf } from './curl.mjs';
+import { singleSpaced } from './blank-lines.mjs';
+import { partsOf } from './curl.mjs';
+import { linesOfCommand } from './curl-command.mjs';
+import { Heads } from './heads.mjs';
 import { linesOfJson } from './panel-json.mjs';
 
-/** @typedef {[name: string, value: string]} Field The name is in lower case. */
+/** @typedef {import('./heads.mjs').Field} Field */
 /** @typedef {{ method: string, path: string, headers: Field[] }} PastedRequest */
 /** @typedef {{ status: number, headers: Field[] }} PastedResponse */
 /**
@@ -14,31 +17,8 @@ import { linesOfJson } from './panel-json.mjs';
  * @property {PastedRequest} request
  * @property {PastedResponse} response
  * @property {string[]} notes what was assumed or left out, in sentences
+ * @property {string[]} warnings what may make the verdict one about something else, in sentences
  */
-
-const NAME = "[\\w!#$%&'*+.^`|~-]+";
-/** The labels of the summary that browsers show above the headers. */
-const LABEL =
-  'Request (?:URL|Method|Priority)|Status Code|Remote Address|Referrer Policy|DNS Resolution';
-const FIELD = new RegExp(`^(${LABEL}|:?${NAME})(?: *:|\\t)\\s*(.*)$`, 'is');
-const NAME_ALONE = new RegExp(`^(${LABEL}|:?[a-z][\\w.-]*):?$`, 'i');
-/** The headers that decide about caching. A line with such a name is not taken for a value. */
-const DECISIVE = /^(cache-control|age|date|expires|etag|last-modified|vary|set-cookie)(:|$)/i;
-/** The headers whose values are names of headers. */
-const LISTS_NAMES = /^(vary|connection|trailer|access-control-.*)$/i;
-const TITLE =
-  /^(?:(request|response)(?: ?headers)?|general|summary)(?: ?\(.*\))?:?(?: ?view source)?$/i;
-/** Browsers sort the headers, so the list of a request begins with one of these. */
-const FIRST_OF_REQUEST = /^(:authority|accept)$/;
-/** Buttons and notices of a panel, and the lines of Firefox's summary, which lack a separator. */
-const CLUTTER = new RegExp(
-  '^(raw|view (source|parsed)|Provisional headers are shown.*|Learn more|' +
-    'Version:? ?HTTP/.*|Transferred.*|' +
-    '(Referrer Policy|Request Priority|DNS Resolution)[a-z].*)$',
-  'i',
-);
-const STATUS_LINE = /^HTTP\/[\d.]+\s+(\d{3})\b/i;
-const REQUEST_LINE = /^([A-Z]+|get|head|post|put|patch|delete) +(\S+)(?: +HTTP\/[\d.]+)?$/;
 
 /** Thrown for a paste that cannot be read. */
 export class UnreadablePaste extends Error {
@@ -53,31 +33,74 @@ export class UnreadablePaste extends Error {
 }
 
 /**
- * Reads the texts of both fields. If the first is empty, the request may come from the second.
+ * Reads the texts of both fields. If one is empty, its part may come from the other.
  * @param {string} requestText
  * @param {string} responseText
  * @returns {Pasted}
  */
 export function readPastes(requestText, responseText) {
-  const answered = read('response', responseText);
-  const isBorrowed = requestText.trim() === '' && answered.hasRequest;
-  const asked = isBorrowed ? answered : read('request', requestText);
-  const { method, path } = asked.request;
-  const { status } = answered.response;
-  const isOther = answered.hasRequest && requestText.trim() !== responseText.trim() && !isBorrowed;
-  /** @type {[boolean, string][]} */
-  const notes = [
+  const first = read('request', requestText);
+  const second = read('response', responseText);
+  const asked = first.hasRequest ? first : second;
+  const answered = responseText.trim() === '' ? first : second;
+  if (first.hasResponse && !first.hasRequest) {
+    throw unreadable('request', 'this is a response; paste it into the field Response');
+  }
+  if (!answered.hasResponse) {
+    throw unreadable('response', 'it has no status and no headers; paste them, as from curl -i');
+  }
+  // The summary of a browser's panel has the method and the status, and may be in either field.
+  const method = asked.request.method ?? second.request.method;
+  const status = answered.response.status ?? first.response.status;
+  if (status !== undefined && (status < 200 || status > 599)) {
+    const cause = `${status} is no final status; paste the response from 200 to 599`;
+    throw unreadable('response', cause);
+  }
+  const path = asked.request.path ?? second.request.path ?? '/';
+  const request = { method: method ?? 'GET', path, headers: asked.request.headers };
+  const response = { status: status ?? 200, headers: answered.response.headers };
+  const isBorrowed = asked === second && second.hasRequest;
+  const notes = applying([
+    [isBorrowed, `The request is the one in your paste: ${inShort(request)}.`],
+    [answered === first, 'The response is the one in the field Request.'],
     [method === undefined, 'The request has no method, so GET is assumed.'],
     [status === undefined, 'The response has no status line, so 200 is assumed.'],
     [answered.responses > 1, `The last of ${answered.responses} responses counts: ${status}.`],
+    [asked.hasGap || answered.hasGap, 'The lines after an empty line are read as headers.'],
     [answered.hasBody, 'The text after the empty line is the body, and is not read.'],
-    [isOther, 'The response comes with a request. Empty the field Request to use that one.'],
-  ];
-  return {
-    request: { method: method ?? 'GET', path: path ?? '/', headers: asked.request.headers },
-    response: { status: status ?? 200, headers: answered.response.headers },
-    notes: notes.filter(([applies]) => applies).map(([, note]) => note),
-  };
+  ]);
+  const warnings = applying([
+    [
+      differs(second.request, request),
+      `The response comes with another request: ${inShort(second.request)}. ` +
+        'Empty the field Request to use that one.',
+    ],
+    [
+      differs(first.response, response),
+      'The request comes with another response. Empty the field Response to use that one.',
+    ],
+    [
+      answered.doubtful !== '',
+      `"${answered.doubtful.slice(0, 80)}" is taken as a part of the body. ` +
+        'If it is a header, remove the empty line above it.',
+    ],
+  ]);
+  return { request, response, notes, warnings };
+}
+
+/**
+ * Whether the text of a field also has what belongs into the other field.
+ * @param {'request' | 'response'} field
+ * @param {string} text
+ */
+export function hasBoth(field, text) {
+  try {
+    const { hasRequest, hasResponse } = read(field, text);
+    return hasRequest && hasResponse;
+  } catch {
+    // `readPastes` reports the error.
+    return false;
+  }
 }
 
 /**
@@ -86,17 +109,16 @@ export function readPastes(requestText, responseText) {
  */
 function read(field, text) {
   try {
-    const isJson = /^\s*(\{\s*"|\[\s*\{)/.test(text);
-    const heads = new Heads(field, isJson ? linesOfJson(text) : linesOf(text));
-    const { status } = heads.response;
-    if (field === 'request' && heads.hasResponse && !heads.hasRequest) {
-      throw new Error('this is a response; paste it into the field Response');
-    }
+    if (/^\s*(\{\s*"|\[\s*\{)/.test(text)) return new Heads(field, linesOfJson(text));
+    const { command, lines } = partsOf(text);
+    const heads = new Heads(field, singleSpaced(lines));
+    if (command === '' || heads.hasRequest) return heads;
     if (field === 'response' && !heads.hasResponse) {
-      throw new Error('it has no status and no headers; paste them, as from curl -i');
+      throw new Error('this is a command of curl; run it with -v, and paste what it prints');
     }
-    if (field === 'response' && status !== undefined && (status < 200 || status > 599)) {
-      throw new Error(`${status} is no final status; paste the response from 200 to 599`);
+    heads.request = new Heads('request', linesOfCommand(command)).request;
+    if (heads.isRedirected && heads.request.method !== 'GET') {
+      throw new Error('a redirect may have changed the method; run curl with -v, which shows it');
     }
     return heads;
   } catch (error) {
@@ -104,183 +126,35 @@ function read(field, text) {
   }
 }
 
-/** The last request and the last response among the lines of a paste. */
-class Heads {
-  /** @type {{ method?: string, path?: string, headers: Field[] }} */
-  request = { headers: [] };
-  /** @type {{ status?: number, headers: Field[] }} */
-  response = { headers: [] };
-  /** The number of status lines. */
-  responses = 0;
-  hasBody = false;
-  /** To which of the two the next header belongs. */
-  #side;
-  /** Whether the lines come from a browser's panel, which has empty lines, but no body. */
-  #isPanel = false;
-  /** Whether it is known where the request's headers begin. */
-  #isDivided = false;
-  #lines;
-  #at = 0;
+/**
+ * @param {'request' | 'response'} field
+ * @param {string} cause
+ */
+const unreadable = (field, cause) => new UnreadablePaste(field, new Error(cause));
 
-  /**
-   * @param {'request' | 'response'} side what the lines are, unless they say otherwise
-   * @param {readonly string[]} lines
-   */
-  constructor(side, lines) {
-    this.#side = side;
-    this.#lines = lines;
-    while (this.#at < lines.length) {
-      const line = this.#next();
-      if (line === '' && !this.#isPanel) {
-        this.#skipBody();
-      } else if (line !== '' && !CLUTTER.test(line) && !this.#readStart(line)) {
-        this.#add(...this.#readField(line));
-      }
-    }
-  }
+/** @param {[applies: boolean, sentence: string][]} sentences */
+const applying = (sentences) => sentences.filter(([applies]) => applies).map(([, text]) => text);
 
-  get hasRequest() {
-    const { method, path, headers } = this.request;
-    return method !== undefined || path !== undefined || headers.length > 0;
-  }
+/**
+ * Whether a head that is not used has a method, a status or a header that the used one lacks.
+ * @param {{ method?: string, status?: number, headers: Field[] }} unused
+ * @param {{ method?: string, status?: number, headers: Field[] }} used
+ */
+function differs(unused, used) {
+  const { method = used.method, status = used.status, headers } = unused;
+  const lines = new Set(used.headers.map(String));
+  const hasMore = headers.some((field) => !lines.has(String(field)));
+  return method !== used.method || status !== used.status || hasMore;
+}
 
-  get hasResponse() {
-    return this.response.status !== undefined || this.response.headers.length > 0;
-  }
-
-  #next() {
-    return (this.#lines[this.#at++] ?? '').trim();
-  }
-
-  #peek() {
-    return this.#lines[this.#at]?.trim();
-  }
-
-  /** Continues at the next response if one can follow this head, or else at the end. */
-  #skipBody() {
-    const rest = this.#lines.slice(this.#at).map((line) => line.trim());
-    const { status = 200, headers } = this.response;
-    const first = rest.find((line) => line !== '') ?? '';
-    // A proxy's answer to CONNECT is a 200 that describes no body.
-    const hasContent = headers.some(
-      ([name, value]) => /^(content-|transfer-encoding)/.test(name) && value !== '0',
-    );
-    const isFinal = (status >= 200 && status < 300) || (status > 401 && status !== 407);
-    const mayGoOn = this.#side === 'request' || !isFinal;
-    const isTitle = TITLE.test(first) && this.responses === 0;
-    if (isTitle || (!hasContent && STATUS_LINE.test(first))) return;
-    const next = mayGoOn ? rest.findIndex((line) => STATUS_LINE.test(line)) : -1;
-    this.hasBody = next < 0 && first !== '';
-    this.#at += next < 0 ? rest.length : next;
-  }
-
-  /**
-   * Reads a title, a status line or a request line. Returns false for any other line.
-   * @param {string} line
-   */
-  #readStart(line) {
-    const title = TITLE.exec(line);
-    const isNew = this.#side === 'request' || !this.hasResponse;
-    const status = STATUS_LINE.exec(line) ?? (isNew ? /^(\d{3})(?: |$)/.exec(line) : null);
-    const request = REQUEST_LINE.exec(NAME_ALONE.test(line) || FIELD.test(line) ? '' : line);
-    if (title !== null) {
-      this.#isPanel = true;
-      const side = /** @type {'request' | 'response' | undefined} */ (title[1]?.toLowerCase());
-      this.#side = side ?? this.#side;
-      this.#isDivided ||= side !== undefined;
-    } else if (status !== null) {
-      this.#side = 'response';
-      this.response = { status: Number(status[1]), headers: [] };
-      this.responses += 1;
-    } else if (request !== null) {
-      const [, method = '', path = ''] = request;
-      this.#side = 'request';
-      this.#isDivided = true;
-      this.request = { method: method.toUpperCase(), path, headers: [] };
-    } else if (this.#at === 1 && /^(\/|https?:\/\/)\S*$/.test(line)) {
-      this.request.path = line;
-    } else {
-      return false;
-    }
-    return true;
-  }
-
-  /**
-   * Reads a header, whose value may stand in the following lines.
-   * @param {string} line
-   * @returns {Field}
-   */
-  #readField(line) {
-    const [, alone] = NAME_ALONE.exec(line) ?? [];
-    const [, name = alone, given = ''] = FIELD.exec(line) ?? [];
-    const isBelow = alone !== undefined && this.#isValueOf(alone, this.#peek());
-    // Where each value stands below its name, an empty one leaves the name alone.
-    const isInList = this.responses === 0 && this.#peek()?.includes(': ') === false;
-    const isEmpty = line.endsWith(':') || isInList;
-    if (name === undefined || (alone !== undefined && !isBelow && !isEmpty)) {
-      throw new Error(`a header line is "Name: value", not "${line.slice(0, 80)}"`);
-    }
-    this.#isPanel ||= this.responses === 0 && (isBelow || (alone !== undefined && isInList));
-    if (isBelow) return [name, this.#next()];
-    let value = given;
-    // A long value may go on in indented lines.
-    while (/^\s+\S/.test(this.#lines[this.#at] ?? '') && !FIELD.test(this.#peek() ?? '')) {
-      value += ` ${this.#next()}`;
-    }
-    return [name, value];
-  }
-
-  /**
-   * Whether the line below a name is its value, and not the next header.
-   * @param {string} name
-   * @param {string | undefined} line
-   */
-  #isValueOf(name, line) {
-    if (!line || /^:?[\w-]+:(\s|$)/.test(line)) return false;
-    return !DECISIVE.test(line) || LISTS_NAMES.test(name);
-  }
-
-  /**
-   * Begins the request's headers. A selection of a whole panel lacks the titles, and has the
-   * response's headers first.
-   */
-  #divide() {
-    const above = this[this.#side].headers;
-    const mayBeBoth = this.#side === 'response' || this.response.status !== undefined;
-    if (!this.#isDivided && this.responses === 0 && mayBeBoth && above.length > 0) {
-      if (this.#side === 'request') this.response.headers.push(...above.splice(0));
-      this.#side = 'request';
-    }
-    this.#isDivided = true;
-  }
-
-  /**
-   * @param {string} given
-   * @param {string} value
-   */
-  #add(given, value) {
-    const name = given.toLowerCase();
-    const isStatus =
-      /^(:status|status ?code)$/.test(name) ||
-      (name === 'status' && this.response.status === undefined && /^\d{3}/.test(value));
-    if (FIRST_OF_REQUEST.test(name)) this.#divide();
-    if (name.startsWith(':')) this.#side = isStatus ? 'response' : 'request';
-    this.#isPanel ||= name.includes(' ');
-    if (isStatus) {
-      const [status] = /\d{3}/.exec(value) ?? [];
-      if (status === undefined) throw new Error(`a status is a number, not "${value}"`);
-      this.response.status = Number(status);
-      // Firefox has the reason phrase in a line of its own.
-      if (name === 'status' && /^Version/.test(this.#lines[this.#at + 1] ?? '')) this.#at += 1;
-    } else if (name === ':method' || name === 'request method') {
-      this.request.method = value.toUpperCase();
-    } else if (name === ':path' || name === 'request url') {
-      this.request.path = value;
-    } else if (/^[A-Z]+$/.test(given) && /^https?:/.test(value) && this.#at <= 2) {
-      // Firefox has the method above the URL, and Safari begins with `URL:`.
-      Object.assign(this.request, { path: value }, given !== 'URL' && { method: given });
-    } else if (!/^:| /.test(name)) {
-      this[this.#side].headers.push([name, value]);
-    }
-  }
+/**
+ * Describes a request by its first line and the names of its credentials.
+ * @param {{ method?: string, path?: string, headers: Field[] }} request
+ */
+function inShort({ method = 'GET', path = '/', headers }) {
+  const credentials = ['Authorization', 'Cookie'].filter((one) =>
+    headers.some(([name]) => name === one.toLowerCase()),
+  );
+  const line = `${method} ${path.slice(0, 60)}`;
+  return credentials.length === 0 ? line : `${line} with ${credentials.join(' and ')}`;
 }

@@ -17,9 +17,22 @@ export interface Facts extends Question {
 }
 
 /** Returns those directives of `Cache-Control` that match `names`, or `''`. */
-function directives(headers: Headers, names: RegExp): string {
+export function directives(headers: Headers, names: RegExp): string {
   const all = (headers.get('cache-control') ?? '').split(',').map((one) => one.trim());
   return all.filter((one) => names.test(one.toLowerCase())).join(', ');
+}
+
+/** Whether the response's `Vary` names `Cookie`. */
+export const variesByCookie = (response: Headers): boolean =>
+  /(^|,)\s*cookie\s*(,|$)/i.test(response.get('vary') ?? '');
+
+/** Returns the directives of the response that forbid serving it stale, or `''`. */
+export function againstStale({ trial, cache }: Facts): string {
+  const forbids =
+    cache === 'shared'
+      ? /^(no-cache$|must-revalidate|proxy-revalidate|s-maxage)/
+      : /^(no-cache$|must-revalidate)/;
+  return directives(trial.response, forbids);
 }
 
 /** Returns why the server was needed. `isWhole` says that it had to send the whole response. */
@@ -56,7 +69,7 @@ function whyNotFresh({ trial, cache, forward, spans, age, firstAge }: Facts): st
     return 'The response says no-cache, so the server is asked before each use.';
   }
   if (forward === 'request') {
-    if (cache === 'browser' && /(^|,)\s*cookie\s*(,|$)/i.test(response.get('vary') ?? '')) {
+    if (cache === 'browser' && variesByCookie(response)) {
       return 'It has Vary: Cookie, and a script in a browser cannot compare cookies. A server can.';
     }
     const said = directives(request, /^(no-cache|no-store|max-age|min-fresh)/);
@@ -79,12 +92,9 @@ function whyNotFresh({ trial, cache, forward, spans, age, firstAge }: Facts): st
 }
 
 /** Returns why the stored response does not stand in for a server that is down. */
-export function whyNotStale({ trial, cache, forward }: Facts): string {
-  const forbids =
-    cache === 'shared'
-      ? /^(no-cache$|must-revalidate|proxy-revalidate|s-maxage)/
-      : /^(no-cache$|must-revalidate)/;
-  const said = directives(trial.response, forbids);
+export function whyNotStale(facts: Facts): string {
+  const { cache, forward } = facts;
+  const said = againstStale(facts);
   if (said !== '') {
     return `The response says ${said}, which forbids serving it stale.`;
   }

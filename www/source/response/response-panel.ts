@@ -9,7 +9,7 @@ import { fillTable, write } from '../shell/table';
 import { describe } from '../shell/trouble';
 import type { Explanation, Question } from './explanation';
 import { Explainer } from './explainer';
-import { readPastes, UnreadablePaste } from './paste.mjs';
+import { hasBoth, readPastes, UnreadablePaste } from './paste.mjs';
 import { drawTimeLine, inWords } from './time-line';
 
 const WAIT_MS = 150;
@@ -58,6 +58,7 @@ export class ResponsePanel extends Panel {
     <div class="beside">
       <section class="card result" aria-labelledby="answer-title">
         <h2 id="answer-title">What happens</h2>
+        <p class="doubts" role="status"></p>
         <p class="verdict" role="status"></p>
         <ul class="legend"><li><i class="sea"></i>fresh</li>
           <li><i class="sky"></i>stale-while-revalidate</li>
@@ -73,9 +74,11 @@ export class ResponsePanel extends Panel {
           <select id="example" name="example">${options}
             <option value="" hidden>Your own</option></select></div>
         <div class="field"><label for="request">Request</label>
-          <textarea id="request" name="request" rows="4" spellcheck="false"></textarea></div>
+          <textarea id="request" name="request" rows="4" spellcheck="false"
+            placeholder="Empty: taken from the paste below."></textarea></div>
         <div class="field"><label for="response">Response</label>
-          <textarea id="response" name="response" rows="8" spellcheck="false"></textarea></div>
+          <textarea id="response" name="response" rows="8" spellcheck="false"
+            placeholder="Empty: taken from the paste above."></textarea></div>
         ${slider({ name: 'later', label: 'Requested again after', min: 0, max: 100, value: 55 })}
         <label class="check"><input type="checkbox" name="shared" />
           <span>A shared cache, such as a proxy</span></label>
@@ -116,6 +119,7 @@ export class ResponsePanel extends Panel {
         this.#take(this.field('example').value);
       } else if (target instanceof HTMLTextAreaElement) {
         this.field('example').value = '';
+        this.#dropExampleBeside(target);
       }
       this.#changes++;
       this.#showSettings();
@@ -139,6 +143,16 @@ export class ResponsePanel extends Panel {
     const [request, response] = EXAMPLES[name]!;
     this.field('request').value = request;
     this.field('response').value = response;
+  }
+
+  /** Empties the other field if it has an example, and `edited` has a request and a response. */
+  #dropExampleBeside(edited: HTMLTextAreaElement): void {
+    const isRequest = edited.name === 'request';
+    const other = this.field(isRequest ? 'response' : 'request');
+    const isExample = Object.values(EXAMPLES).some((texts) => texts.includes(other.value));
+    if (isExample && hasBoth(isRequest ? 'request' : 'response', edited.value)) {
+      other.value = '';
+    }
   }
 
   #showSettings(): void {
@@ -190,7 +204,7 @@ export class ResponsePanel extends Panel {
 
   #refuse(error: unknown): void {
     this.#conclude(describe(error), error);
-    for (const part of ['.life', '.reasons', '.assumed', '.status', '.asked']) {
+    for (const part of ['.doubts', '.life', '.reasons', '.assumed', '.status', '.asked']) {
       this.find(part).replaceChildren();
     }
     fillTable(this.find('table'), HEADINGS, []);
@@ -200,6 +214,7 @@ export class ResponsePanel extends Panel {
     const { verdict, reasons, cacheStatus, asked, age, state, status } = explanation;
     this.#conclude(verdict);
     write(this.find('.assumed'), [CACHES[cache], ...pasted.notes].join(' '));
+    write(this.find('.doubts'), pasted.warnings.join(' '));
     this.find('.reasons').replaceChildren(
       ...reasons.map((reason) => {
         const line = document.createElement('li');
