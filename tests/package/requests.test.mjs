@@ -367,3 +367,109 @@ test('a first row that may be a header is named as a guess, and can be chosen', 
     assert.equal((await keysOf(text)).warned, '', text);
   }
 });
+
+test("a column is joined to the path only if it is a URL's query, or chosen", async () => {
+  const rows = '|10:00,/s,red|10:01,/s,q=1|10:02,/a,|10:03,/s,red';
+  for (const name of ['Search query', 'Query', 'sql_query', 'args']) {
+    const text = `Time,Page,${name}${rows}`;
+    const { found, warned, columns } = await keysOf(text);
+    assert.equal(found, '/s /s /a /s', name);
+    assert.ok(warned.includes(`"${name}" is no part of the key`), warned);
+    assert.equal(columns.at(-1).label, `Page + ${name}`);
+    for (const key of [columns.at(-1).value, columns.at(-1).label]) {
+      const chosen = await keysOf(text, { key });
+      assert.deepEqual([chosen.found, chosen.warned], ['/s?red /s?q=1 /a /s?red', '']);
+    }
+  }
+  const pairs = '|/s,q=1|/s,q=2|/s,q=1';
+  assert.equal((await keysOf(`Page,Search query${pairs}`)).found, '/s /s /s');
+  assert.equal((await keysOf(`Page,Query string${pairs}`)).found, '/s?q=1 /s?q=2 /s?q=1');
+  const all = await keysOf('Site,Page,Query|shop,/s,a|blog,/s,b', { key: 'Site+Page+Query' });
+  assert.equal(all.found, 'shop/s?a blog/s?b');
+  const sites = await keysOf('Site,Page|shop,/a|blog,/a|shop,/b');
+  assert.match(sites.warned, /"Site" is no part of the key.*choose "Site \+ Page"/);
+});
+
+test('only reads count, whatever share of the rows and whichever of them are writes', async () => {
+  for (const isWrite of [
+    (at) => at % 50 === 1,
+    (at) => at % 5 === 1,
+    (at) => at % 10 !== 1,
+    (at) => at < 1_100,
+    (at) => at >= 1_100,
+  ]) {
+    const all = Array.from({ length: 1_200 }, (_, at) => at);
+    const reads = all.filter((at) => !isWrite(at)).map((at) => at % 7);
+    for (const [head, row, read, write] of [
+      ['time,op,key|', (at, op) => `${at},${op},${at % 7}`, 'GET', 'SET'],
+      ['Zeit;Art;Artikel|', (at, op) => `${at};${op};${at % 7}`, 'read', 'write'],
+      ['', (at, op) => `${at},${at % 7},${op}`, 'gets', 'delete'],
+      ['', (at, op) => `${op} ${at % 7}`, 'get', 'set'],
+      ['', (at, cmd) => JSON.stringify({ cmd, key: at % 7 }), 'HGET', 'HSET'],
+    ]) {
+      const text = head + all.map((at) => row(at, isWrite(at) ? write : read)).join('|');
+      const { found, skipped, warned } = await keysOf(text);
+      assert.equal(found, reads.join(' '), `${write}: ${isWrite}`);
+      assert.equal(skipped.writes, all.length - reads.length);
+      assert.doesNotMatch(warned, /operations/);
+    }
+  }
+});
+
+test('an unknown operation is named, and the reads can be chosen', async () => {
+  const rows = Array.from({ length: 40 }, (_, at) => `${at % 2 ? 'store' : 'get'},k${at % 3}`);
+  const unnamed = await keysOf(['Art,Key', ...rows].join('|'));
+  assert.equal(unnamed.ids.length, 20);
+  assert.match(unnamed.warned, /skipped, as a guess: "STORE"/);
+  for (const [read, other, guess, says] of [
+    ['GET', 'BUMP', 'a a', /^Unknown operations are skipped, as a guess: "BUMP"\./],
+    ['R', 'W', 'a b a b', /^Unknown operations count as reads, as a guess: "R", "W"\./],
+    ['0', '1', 'a b a b', /^Unknown operations count as reads/],
+  ]) {
+    const text = `op,key|${read},a|${other},b|${read},a|${other},b`;
+    const { found, warned, warnings, operations } = await keysOf(text);
+    assert.equal(found, guess, warned);
+    assert.match(warnings.at(-1), says);
+    assert.deepEqual(
+      operations.map(({ name }) => name),
+      [read, other],
+    );
+    const chosen = await keysOf(text, { reads: [other] });
+    assert.equal(chosen.found, 'b b');
+    assert.doesNotMatch(chosen.warned, /operations/);
+  }
+});
+
+test('the sites of an access log are kept apart, wherever its lines have the host', async () => {
+  const combined = (at) => `${COMMON('/x', at)} "https://r${at}.example/" "${AGENT}"`;
+  const logOf = (line, hosts) => hosts.map((host, at) => line(combined(at), host, at)).join('|');
+  const hosts = ['a.example', 'b.example', 'a.example'];
+  for (const line of [
+    (usual, host) => `${usual} "${host}"`,
+    (usual, host) => `${usual} "-" ${host} 0.003 HIT`,
+    (usual, host) => `${usual} rt=0.1 host="${host}"`,
+    (usual, host, at) => `${usual} ${at === 1 ? '10.0.0.1, ' : ''}10.0.0.2 ${host}`,
+    (usual, host) => usual.replace(' "GET', ` ${host} "GET`),
+    (_, host, at) => `${address(at)};"GET /x HTTP/1.1";200;${host}`,
+    (usual, host) => usual.replace(' - - ', ` ${host} - `),
+    (usual, host, at) => `${host} ${usual.replace(/^\S+/, `pc${at}.example`)}`,
+  ]) {
+    const text = logOf(line, hosts);
+    const { found, warned, columns } = await keysOf(text);
+    assert.equal(found, 'a.example/x b.example/x a.example/x', text);
+    assert.match(warned, /^The paths are kept apart by field \d+ \("a\.example"\)/);
+    const [alone, joined] = await Promise.all(
+      columns.map(({ value }) => keysOf(text, { key: value })),
+    );
+    assert.deepEqual([alone.found, joined.found, joined.warned], ['/x /x /x', found, '']);
+  }
+  const atEnd = (usual, host) => `${usual} "${host}"`;
+  const late = await keysOf(logOf(atEnd, [...Array(1_000).fill('a.example'), 'b.example']));
+  assert.deepEqual(late.names, ['/x', 'b.example/x']);
+  assert.match(late.warned, /kept apart/);
+  const intranet = logOf(atEnd, ['shop', 'blog', 'shop']);
+  assert.match((await keysOf(intranet)).warned, /If field 10 \("shop"\).*choose 10\+address/);
+  assert.equal((await keysOf(intranet, { key: '10+address' })).found, 'shop/x blog/x shop/x');
+  const clients = logOf((usual, host) => usual.replace(/^\S+ - -/, `${host} - ${host}`), hosts);
+  assert.equal((await keysOf(clients)).found, '/x /x /x');
+});

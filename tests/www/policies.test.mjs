@@ -1,6 +1,6 @@
 /** Tests of the playground's policies panel: runs, their results, file uploads and exports. */
 import assert from 'node:assert/strict';
-import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { mkdtemp, readFile, rm, utimes, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import { test } from 'node:test';
 
@@ -273,5 +273,79 @@ test('the hosts of a log are kept apart, and its header and column can be chosen
     await page.getByLabel('First row').selectOption('A request');
     await waitForText(page, '.told', /7 requests, 4 keys/);
     assert.equal(await page.textContent('.doubts'), '');
+  });
+});
+
+test('a search term, a write and a site are not miscounted, and each can be chosen', async () => {
+  await visit('policies', async (page) => {
+    const column = page.getByLabel('Column with the key');
+    const searches = ['/s,red', '/s,blue', '/a,', '/s,red'].map((row, at) => `10:0${at},${row}`);
+    await load(page, 'search.csv', 'Time,Page,Search query', ...searches);
+    await waitForText(page, '.told', /4 requests, 2 keys/);
+    await waitForText(page, '.doubts', /"Search query" is no part of the key/);
+    await column.selectOption('Page + Search query');
+    await waitForText(page, '.told', /4 requests, 3 keys/);
+
+    const rows = Array.from(
+      { length: 100 },
+      (_, at) => `${at},${at % 5 ? 'GET' : 'SET'},k${at % 7}`,
+    );
+    await load(page, 'ops.csv', 'time,op,key', ...rows);
+    await waitForText(page, '.told', /80 requests, 7 keys/);
+    await page.getByLabel('GET', { exact: true }).uncheck();
+    await waitForText(page, '.verdict', /has no GET/);
+    await page.getByLabel('SET', { exact: true }).press('Space');
+    await waitForText(page, '.told', /20 requests, 7 keys/);
+    assert.equal(await page.evaluate(() => document.activeElement.value), 'SET');
+    await assertAccessible(page);
+
+    const lines = ['a/x', 'b/x', 'a/y', 'a/x'].map(
+      ([host, ...path]) =>
+        `::1 - - [22/Nov/2026:09:00:00 +0000] "GET ${path.join('')} HTTP/1.1" 200 7 "-" ` +
+        `"curl/8.5.0" "${host}.example"`,
+    );
+    await load(page, 'access.log', ...lines);
+    await waitForText(page, '.told', /4 requests, 3 keys/);
+    await waitForText(page, '.doubts', /^The paths are kept apart by field 10/);
+    assert.ok(await page.isHidden('.reads'));
+    await column.selectOption('The address alone');
+    await waitForText(page, '.told', /4 requests, 2 keys/);
+  });
+});
+
+test('an edited file is read when it is picked again, and Run asks for that', async (t) => {
+  const folder = await mkdtemp(inRoot('target/www-trace-'));
+  t.after(() => rm(folder, { recursive: true }));
+  const file = path.join(folder, 'mine.csv');
+  let edits = 0;
+  const save = async (...rows) => {
+    await writeFile(file, ['url,user', ...rows].join('\n'));
+    // A browser sees a change by the time of the file.
+    await utimes(file, ++edits * 1e6, edits * 1e6);
+  };
+  await visit('policies', async (page) => {
+    // Playwright's own method fires `change` even where the browser would not.
+    const session = await page.context().newCDPSession(page);
+    const expression = 'document.querySelector("#file")';
+    const { objectId } = (await session.send('Runtime.evaluate', { expression })).result;
+    const pick = () => session.send('DOM.setFileInputFiles', { objectId, files: [file] });
+    await save('/a,ann', '/b,bob', '/a,ann');
+    await pick();
+    await waitForText(page, '.told', /^mine\.csv: 3 requests, 2 keys/);
+    await save('/a,ann', '/b,bob', '/c,ann', '/a,bob');
+    await pick();
+    await waitForText(page, '.told', /^mine\.csv: 4 requests, 3 keys/);
+    await save('/a,ann', '/b,bob', '/c,ann', '/d,bob', '/a,bob');
+    await page.getByRole('button', { name: 'Run' }).click();
+    await waitForText(
+      page,
+      '.verdict',
+      /^mine\.csv is not read: it has changed.*Choose it again\.$/,
+    );
+    await assertCleared(page);
+    await page.getByLabel('Column with the key').selectOption('user: ann');
+    await waitForText(page, '.verdict', /it has changed/);
+    await pick();
+    await waitForText(page, '.told', /^mine\.csv: 5 requests, 2 keys/);
   });
 });

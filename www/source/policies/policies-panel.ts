@@ -3,7 +3,8 @@
 import { EvictionPolicy } from 'tidecache';
 
 import '../../style/live.css';
-import { UnknownLog, type Choice } from '../requests/formats.mjs';
+import { UnknownLog, type Choice } from '../requests/format.mjs';
+import type { Operation } from '../requests/operations.mjs';
 import { setCleared } from '../shell/cleared';
 import { CODE_BOX, callWith, copyOnClick, showCode } from '../shell/code';
 import { onTheme } from '../shell/palette';
@@ -15,7 +16,7 @@ import { describe } from '../shell/trouble';
 import { drawCurves } from './curve';
 import type { ReplayCell, ReplayJob } from './policies-worker';
 import { LINES, percent, Results, verdict } from './results';
-import { generate, read, sizesFor, type Trace, type Workload } from './trace';
+import { ChangedFile, generate, read, sizesFor, type Trace, type Workload } from './trace';
 
 const DRAW_MS = 200;
 const HEADINGS = ['capacity', ...LINES.map(({ label }) => label)];
@@ -85,6 +86,10 @@ export class PoliciesPanel extends Panel {
               <option value="no">A request</option>
             </select>
           </div>
+          <fieldset class="reads" hidden>
+            <legend>Operations that count as reads</legend>
+            <div class="buttons"></div>
+          </fieldset>
           <p class="note taken" role="status"></p>
           <button type="button" class="remove" hidden>Remove the file</button>
         </fieldset>
@@ -108,6 +113,11 @@ export class PoliciesPanel extends Panel {
       </div>
     </div>`;
 
+  #file: File | undefined;
+  /** Whether the file has changed on the disk, so that the visitor has to choose it again. */
+  #isFileChanged = false;
+  /** The operations that the visitor has chosen as reads. */
+  #reads: readonly string[] | undefined;
   #worker: Worker | undefined;
   #results: Results | undefined;
   /** Counts the stops, so that a file that is still being read is dropped. */
@@ -131,7 +141,7 @@ export class PoliciesPanel extends Panel {
       void this.#runInput();
     };
     this.listen('[name=file]', 'change', () => {
-      take(this.#file());
+      take(this.field('file').files?.[0]);
     });
     this.listen('.remove', 'click', () => {
       take(undefined);
@@ -139,6 +149,11 @@ export class PoliciesPanel extends Panel {
     });
     this.listen('[name=column]', 'change', () => void this.#runInput());
     this.listen('[name=header]', 'change', () => void this.#runInput());
+    this.listen('.reads', 'change', () => {
+      const checked = this.querySelectorAll<HTMLInputElement>('.reads :checked');
+      this.#reads = Array.from(checked, ({ value }) => value);
+      void this.#runInput();
+    });
     this.listen('.cancel', 'click', () => {
       this.#stop();
       write(this.find('.verdict'), 'The run has not finished.');
@@ -173,22 +188,28 @@ export class PoliciesPanel extends Panel {
     void this.#runInput();
   }
 
-  #file(): File | undefined {
-    return this.field('file').files?.[0];
-  }
-
   /** Shows a file in its field, or none, and forgets what was chosen for the last one. */
   #setFile(file: File | undefined): void {
+    // A log that grows has to be picked again after each choice, so that keeps the choices.
+    const keepsChoices = this.#isFileChanged && file?.name === this.#file?.name;
+    this.#file = file;
+    this.#isFileChanged = false;
+    // The field gets an empty file of that name. With the real one, a browser reports no change
+    // when the same path is picked again.
     const transfer = new DataTransfer();
     if (file !== undefined) {
-      transfer.items.add(file);
+      transfer.items.add(new File([], file.name));
     }
     this.field('file').files = transfer.files;
-    for (const name of ['column', 'header']) {
-      this.field(name).value = '';
-      this.field(name).disabled = file === undefined;
+    if (!keepsChoices) {
+      for (const name of ['column', 'header']) {
+        this.field(name).value = '';
+        this.field(name).disabled = file === undefined;
+      }
+      this.#reads = undefined;
+      this.#offer([]);
+      this.#offerReads([]);
     }
-    this.#offer([]);
     this.find('.unused').hidden = file === undefined;
     this.find('.remove').hidden = file === undefined;
     // A copied address is that of the last workload.
@@ -197,7 +218,7 @@ export class PoliciesPanel extends Panel {
 
   /** Runs the file if there is one, or else the workload. */
   async #runInput(): Promise<void> {
-    const file = this.#file();
+    const file = this.#file;
     if (file === undefined) {
       this.#clear('Running.');
       this.#run(generate(this.#workload()));
@@ -209,16 +230,22 @@ export class PoliciesPanel extends Panel {
     const header = this.field('header').value;
     const key = this.field('column').value || undefined;
     try {
-      const trace = await read(file, { key, hasHeader: header ? header === 'yes' : undefined });
+      const hasHeader = header ? header === 'yes' : undefined;
+      const trace = await read(file, { key, hasHeader, reads: this.#reads });
       if (stops === this.#stops) {
         this.#offer(trace.columns);
+        this.#offerReads(trace.operations);
         this.#run(trace);
         write(this.find('.taken'), trace.summary);
         write(this.find('.doubts'), trace.warnings.join(' '));
       }
     } catch (error) {
       if (stops === this.#stops) {
-        this.#offer(error instanceof UnknownLog ? error.columns : []);
+        this.#isFileChanged = error instanceof ChangedFile;
+        if (error instanceof UnknownLog) {
+          this.#offer(error.columns);
+          this.#offerReads(error.operations);
+        }
         this.#refuse(`${file.name} is not read: ${describe(error)}.`);
       }
     }
@@ -240,6 +267,25 @@ export class PoliciesPanel extends Panel {
     select.replaceChildren(
       ...choices.map((one) => new Option(one.label, one.value, false, one.value === value)),
     );
+  }
+
+  /** Lets the user pick the reads among these operations. */
+  #offerReads(operations: readonly Operation[]): void {
+    const focused = this.querySelector<HTMLInputElement>('.reads :focus')?.value;
+    const place = this.find('.reads .buttons');
+    this.find('.reads').hidden = operations.length === 0;
+    place.replaceChildren();
+    for (const { name, isRead } of operations) {
+      const box = document.createElement('input');
+      Object.assign(box, { type: 'checkbox', value: name, checked: isRead });
+      const label = document.createElement('label');
+      label.className = 'check';
+      label.append(box, name.slice(0, 24));
+      place.append(label);
+      if (name === focused) {
+        box.focus();
+      }
+    }
   }
 
   /** Removes all that belongs to the last input, and shows `text` in the place of the result. */
@@ -342,7 +388,7 @@ export class PoliciesPanel extends Panel {
     fillTable(this.find('table'), HEADINGS, rows);
     const isWhole = results.done === results.total;
     for (const button of this.querySelectorAll<HTMLButtonElement>('.exports button')) {
-      button.disabled = !isWhole || (button.value === 'url' && this.#file() !== undefined);
+      button.disabled = !isWhole || (button.value === 'url' && this.#file !== undefined);
     }
   }
 

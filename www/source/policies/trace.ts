@@ -1,6 +1,7 @@
 /** Generates and reads traces. A trace lists the requested keys in order, as dense integer ids. */
 
-import type { Choice, Chosen } from '../requests/formats.mjs';
+import type { Choice, Chosen } from '../requests/format.mjs';
+import type { Operation } from '../requests/operations.mjs';
 import { readRequests } from '../requests/read.mjs';
 import { seeded, zipf } from '../work/random';
 
@@ -22,7 +23,12 @@ export interface FileTrace extends Trace {
   readonly warnings: readonly string[];
   /** The columns that the user can choose as the key. */
   readonly columns: readonly Choice[];
+  /** The operations of its rows, among which the user can choose the reads. */
+  readonly operations: readonly Operation[];
 }
+
+/** Thrown if the browser no longer lets the page read a file, as after any change of it. */
+export class ChangedFile extends Error {}
 
 /** Longer traces are truncated, so that all policies and sizes finish while the visitor waits. */
 export const REQUESTS_MAX = 1_000_000;
@@ -75,8 +81,12 @@ async function* chunksOf(stream: ReadableStream<Uint8Array>): AsyncGenerator<Uin
     for (let next = await reader.read(); !next.done; next = await reader.read()) {
       yield next.value;
     }
+  } catch (cause) {
+    const message = 'it has changed or moved since you chose it, or is a folder. Choose it again';
+    throw new ChangedFile(message, { cause });
   } finally {
-    await reader.cancel();
+    // This rejects after a failed read, and would replace its error.
+    await reader.cancel().catch(() => undefined);
   }
 }
 

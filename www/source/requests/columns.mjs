@@ -2,6 +2,7 @@
  * Detects what the columns of a log contain. Column names vary between exports, so a column is
  * classified by its values first and by its name second.
  */
+import { OPERATION } from './operations.mjs';
 
 /** @typedef {readonly string[]} Row */
 /** @typedef {'address' | 'method' | 'time' | 'number' | 'client' | 'text'} Kind */
@@ -14,9 +15,6 @@
  * @property {string[]} cells its non-empty cells
  * @property {number} distinct the number of distinct values among them
  */
-
-/** The methods whose requests a cache can answer. */
-export const READS = /^\s*(GET|HEAD)\b|^-?$/i;
 
 const METHODS = 'GET|HEAD|POST|PUT|DELETE|PATCH|OPTIONS|CONNECT|TRACE|PURGE';
 /** Matches a quoted request with its status and size, except in a line of nginx's error log. */
@@ -32,7 +30,7 @@ const KINDS = [
   ['address', /^(\/|https?:\/\/)/i],
   ['address', QUOTED_REQUEST],
   ['address', BARE_REQUEST],
-  ['method', new RegExp(`^(${METHODS})$`, 'i')],
+  ['method', OPERATION],
   ['client', /^\d{1,3}(\.\d{1,3}){3}(:\d+)?$|^[\da-f]*::[\da-f:.]*$|^([\da-f]+:){7}[\da-f]+$/i],
   ['time', /^.{0,30}?(?<!\d)\d\d?:\d\d(:\d\d|$| ?[ap]m$).{0,20}$/i],
   ['time', /^(\d{4}[-/.]\d\d?[-/.]\d\d?|\d\d?[-/. ](\d\d?|\p{L}{3,9})[-/. ](\d\d){1,2})$/u],
@@ -49,7 +47,13 @@ const NO_KEY = /refer|agent|(^|_)(status|method)(_|$)/;
 const UNSURE = /(^|_)(file_path|upstream|redirect|location|route)(_|$)/;
 const HOST = /(^|_)v?host(name|_name|_header)?$/;
 const DOMAIN = /^([a-z\d-]+\.)+[a-z]{2,}(:\d+)?$/i;
+/** Names of columns that may have the site, or something else. */
+const SITE = /(^|_)(site|website|domain|subdomain|authority|server_name|tenant)$/;
+/** Names of columns that may have the query of a URL, or something else, such as a search term. */
 const QUERY = /(^|_)(query|query_?string|query_params|args|qs)$/;
+/** Those of them that servers and CDNs use for the query of the requested URL. */
+const URL_QUERY =
+  /^((cs|client|http|req|request|uri|url)_)*(query|query_?string|query_params|args|qs)$/;
 const SIZE = new RegExp(
   '^(weight|size|bytes|obj_size|object_size|body_bytes_sent|bytes_sent|sc_bytes|response_size|' +
     'content_length|length)$',
@@ -178,10 +182,7 @@ function rankOf({ words, kind, cells, distinct }) {
  * @param {Column} key
  */
 export function hostOf(columns, key) {
-  const isPaths = key.kind === 'address' || /path|page|route/.test(key.words);
-  if (!isPaths || KEY.test(key.words) || key.cells.every((cell) => /^https?:/i.test(cell))) {
-    return undefined;
-  }
+  if (!lacksHost(key)) return undefined;
   // These name the client or a backend, and `hostname` beside `pid` is the machine that logs.
   const isOfProcess = columns.some(({ words }) => words === 'pid');
   const isOther = (/** @type {Column} */ { words }) =>
@@ -194,6 +195,27 @@ export function hostOf(columns, key) {
     texts.find(({ words }) => HOST.test(words)) ??
     texts.find(({ cells }) => 10 * cells.filter(isDomain).length > 8 * cells.length)
   );
+}
+
+/** @param {Column | undefined} column */
+export const isPaths = (column) =>
+  column !== undefined && (column.kind === 'address' || /path|page|route/.test(column.words));
+
+/** @param {Column} key */
+const lacksHost = (key) =>
+  isPaths(key) && !KEY.test(key.words) && !key.cells.every((cell) => /^https?:/i.test(cell));
+
+/**
+ * Returns a function that puts the host before a path, unless the sample has only this host.
+ * @param {readonly string[]} hosts those of the sample
+ * @returns {(host: string, path: string) => string}
+ */
+export function hostJoiner(hosts) {
+  const only = new Set(hosts).size === 1 ? hosts[0] : undefined;
+  return (host, path) => {
+    if (host === only || isEmpty(host) || /^https?:/i.test(path)) return path;
+    return `${host.toLowerCase()}${path.startsWith('/') ? '' : '/'}${path}`;
+  };
 }
 
 /** @param {string} text */
@@ -214,16 +236,40 @@ export function columnCalled(columns, wanted) {
 }
 
 /**
- * Finds the columns with the method, query string and size of each request.
+ * Finds the column that certainly has the query of each path. `unsure` has the columns that may
+ * belong to the key too, each with the columns of such a key in their order.
  * @param {readonly Column[]} columns
  * @param {Column} key
+ * @param {Column | undefined} host
  */
-export function detailsOf(columns, key) {
-  const others = columns.filter((column) => column !== key);
-  const lacksQuery = key.kind === 'address' && !key.cells.some((cell) => cell.includes('?'));
-  return {
-    method: others.find(({ kind }) => kind === 'method'),
-    query: lacksQuery ? others.find(({ words }) => QUERY.test(words)) : undefined,
-    size: others.find(({ name }) => SIZE.test(wordsOf(name.slice(name.lastIndexOf('.') + 1)))),
-  };
+export function partsBeside(columns, key, host) {
+  const others = columns.filter((column) => column !== key && column !== host);
+  const lacksQuery = isPaths(key) && !key.cells.some((cell) => cell.includes('?'));
+  const queries = lacksQuery ? others.filter(({ words }) => QUERY.test(words)) : [];
+  const query = queries.find(isUrlQuery);
+  const mayLackSite = host === undefined && lacksHost(key);
+  const sites = others.filter(({ words, distinct }) => distinct > 1 && SITE.test(words));
+  const unsureQueries = query === undefined ? queries.filter(({ distinct }) => distinct > 0) : [];
+  const unsure = [
+    ...(mayLackSite ? sites : []).map((column) => ({ column, parts: [column, key, query] })),
+    ...unsureQueries.map((column) => ({ column, parts: [host, key, column] })),
+  ];
+  return { query, unsure };
 }
+
+/**
+ * Whether both the name and the values of a column are those of a URL's query.
+ * @param {Column} column
+ */
+function isUrlQuery({ words, cells }) {
+  const pairs = cells.filter((cell) => /^\??[^\s=]+=\S*$/.test(cell));
+  const isPairs = cells.length === 0 || 2 * pairs.length > cells.length;
+  return words === 'cs_uri_query' || (URL_QUERY.test(words) && isPairs);
+}
+
+/**
+ * Finds the column with the size of each response.
+ * @param {readonly Column[]} columns
+ */
+export const sizeAmong = (columns) =>
+  columns.find(({ name }) => SIZE.test(wordsOf(name.slice(name.lastIndexOf('.') + 1))));

@@ -2,11 +2,13 @@
 import { createReadStream } from 'node:fs';
 import path from 'node:path';
 
-import { UnknownLog } from './formats.mjs';
+import { UnknownLog } from './format.mjs';
 import { readRequests } from './read.mjs';
 
 const OPTIONS =
-  'The options are --key COLUMN (a name, a number, HOST+PATH or line) and --header yes|no.';
+  'The options are --key COLUMN (a name, a number, HOST+PATH, PATH+QUERY, address or line) and ' +
+  '--header yes|no.';
+const READS = 'To choose the reads, use the playground, or call them GET in the file.';
 
 /**
  * Where the reader asks for a choice, its summary or its error also names the options.
@@ -21,7 +23,8 @@ export async function readLogFile(file, { key, header }) {
   const chunks = createReadStream(file, { highWaterMark: 1 << 20 });
   try {
     const log = await readRequests(chunks, { name: path.basename(file), key, hasHeader });
-    return log.warnings.length === 0 ? log : { ...log, summary: `${log.summary} ${OPTIONS}` };
+    const remedy = log.operations.length === 0 ? OPTIONS : `${OPTIONS} ${READS}`;
+    return log.warnings.length === 0 ? log : { ...log, summary: `${log.summary} ${remedy}` };
   } catch (error) {
     if (!(error instanceof UnknownLog) || error.columns.length === 0) throw error;
     throw new Error(`${error.message}. ${OPTIONS}`, { cause: error });

@@ -4,6 +4,7 @@
  * numbers are kept for each request, and one copy of each key.
  */
 import { NO_NUMBER } from './columns.mjs';
+import { UnknownLog } from './format.mjs';
 import { formatOf } from './formats.mjs';
 import { linesOf, unpacked } from './lines.mjs';
 
@@ -15,7 +16,8 @@ import { linesOf, unpacked } from './lines.mjs';
  * @property {string} format the detected format
  * @property {string} key a description of what was used as the key
  * @property {boolean} isCut whether there are more requests than were read
- * @property {import('./formats.mjs').Choice[]} columns the columns that can be chosen as the key
+ * @property {import('./format.mjs').Choice[]} columns the columns that can be chosen as the key
+ * @property {import('./operations.mjs').Operation[]} operations those of a column of operations
  * @property {{ writes: number, others: number }} skipped non-read requests, and other lines
  * @property {string[]} warnings why the key or the header may be the wrong one
  * @property {string} summary all of this in sentences, with the first keys
@@ -29,7 +31,7 @@ const NO_SIZE = 2 ** 32 - 1;
 /**
  * Reads a log. If its `name` has the extension `.u32`, it contains little-endian 32-bit ids.
  * @param {AsyncIterable<Uint8Array>} chunks
- * @param {{ name: string, most?: number } & import('./formats.mjs').Chosen} options
+ * @param {{ name: string, most?: number } & import('./format.mjs').Chosen} options
  * @returns {Promise<Requests>}
  */
 export async function readRequests(chunks, { name, most = Infinity, ...chosen }) {
@@ -38,11 +40,12 @@ export async function readRequests(chunks, { name, most = Infinity, ...chosen })
   const format = isWords
     ? await readWords(unpacked(chunks, name), gathered)
     : await readText(linesOf(unpacked(chunks, name)), chosen, gathered);
-  if (gathered.count === 0)
-    throw new Error(
-      gathered.skipped.writes > 0 ? `${name} has no GET or HEAD` : `${name} holds no requests`,
-    );
-  const { doubts, ...log } = { columns: [], doubts: [], ...gathered.all(), ...format };
+  const unsaid = { columns: [], doubts: [], operations: [] };
+  const { doubts, ...log } = { ...unsaid, ...gathered.all(), ...format };
+  if (gathered.count === 0 && gathered.skipped.writes > 0) {
+    throw new UnknownLog(`${name} has no GET, HEAD or other read`, log.columns, log.operations);
+  }
+  if (gathered.count === 0) throw new Error(`${name} holds no requests`);
   const pick = 'Choose another column if it is not the key.';
   const warnings = [
     ...(log.names.length === log.ids.length
@@ -95,13 +98,13 @@ async function readWords(chunks, gathered) {
 
 /**
  * @param {AsyncIterable<string[]>} batches
- * @param {import('./formats.mjs').Chosen} chosen
+ * @param {import('./format.mjs').Chosen} chosen
  * @param {Gathered} gathered
  */
 async function readText(batches, chosen, gathered) {
   /** @type {string[]} */
   let waiting = [];
-  /** @type {import('./formats.mjs').Format | undefined} */
+  /** @type {import('./format.mjs').Format | undefined} */
   let format;
   const readWaiting = async (/** @type {boolean} */ isLast) => {
     // A spreadsheet export may start with a `sep=` line that names its separator.
@@ -116,8 +119,8 @@ async function readText(batches, chosen, gathered) {
     if (waiting.length >= SAMPLE) await readWaiting(false);
     if (gathered.isCut) break;
   }
-  const { name, key, columns, doubts } = await readWaiting(true);
-  return { format: name, key, columns, doubts };
+  const { name, columns, describe } = await readWaiting(true);
+  return { format: name, columns, ...describe() };
 }
 
 /** Collects requests as numeric ids, up to a maximum count. */
@@ -139,7 +142,7 @@ class Gathered {
     this.#most = most;
   }
 
-  /** @param {import('./formats.mjs').Asked} asked */
+  /** @param {import('./format.mjs').Asked} asked */
   add(asked) {
     if (this.isCut) return;
     if (typeof asked === 'string') {
