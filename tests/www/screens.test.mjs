@@ -43,10 +43,7 @@ const ACTS = {
   },
   response: (page) => untilFilled(page, 'response'),
   benchmarks: async (page) => {
-    if (!isWritten) {
-      await page.getByLabel('Entries', { exact: true }).selectOption('1000');
-      await press(page, 'Run again');
-    }
+    if (!isWritten) await page.getByLabel('Entries', { exact: true }).selectOption('1000');
     await page.getByText('7 rounds;').waitFor();
   },
 };

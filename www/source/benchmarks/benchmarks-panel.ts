@@ -13,6 +13,16 @@ const WHAT = {
   evict: 'sets that evict',
 } as const;
 
+/** The results of one cache in one case. */
+interface Row {
+  readonly who: Measured['who'];
+  /** The nanoseconds an operation in each round, sorted. */
+  readonly times: readonly number[];
+  /** The median time and how many times as fast as lru-cache that is, as text, or `''`. */
+  readonly time: string;
+  readonly ratio: string;
+}
+
 /** The panel at the address `#/benchmarks`. */
 export class BenchmarksPanel extends Panel {
   /** The element's name. */
@@ -37,6 +47,9 @@ export class BenchmarksPanel extends Panel {
       </form>
       <p class="note told" role="status">Warming up.</p>
       <div class="bars" tabindex="0" role="region" aria-label="The figures"></div>
+      <p class="note key-to-bars">A bar is the median time of an operation, and its line goes from
+        the fastest round to the slowest. The factor is the median of lru-cache divided by that of
+        the bar, so above 1 is faster than lru-cache.</p>
       <div class="scroll" tabindex="0" role="region" aria-label="What was measured">
         <table class="numbers"><caption class="unseen">Nanoseconds an operation</caption></table>
       </div>
@@ -48,7 +61,10 @@ export class BenchmarksPanel extends Panel {
   protected start(signal: AbortSignal): void {
     this.listen('form', 'submit', (event) => {
       event.preventDefault();
-      this.#run(Number(this.field('entries').value));
+      this.#run();
+    });
+    this.listen('form', 'input', () => {
+      this.#run();
     });
     this.listen('.cancel', 'click', () => {
       this.#stop();
@@ -64,10 +80,11 @@ export class BenchmarksPanel extends Panel {
     signal.addEventListener('abort', () => {
       this.#worker?.terminate();
     });
-    this.#run(Number(this.field('entries').value));
+    this.#run();
   }
 
-  #run(size: number): void {
+  #run(): void {
+    const size = Number(this.field('entries').value);
     this.#stop();
     this.#measured = [];
     this.find<HTMLButtonElement>('.cancel').disabled = false;
@@ -79,14 +96,16 @@ export class BenchmarksPanel extends Panel {
     // Draw the empty results now, so that the layout does not shift later.
     this.#show();
     worker.onmessage = ({ data }: MessageEvent<Measured>) => {
+      if (worker !== this.#worker) {
+        return;
+      }
       this.#measured.push(data);
       const done = this.#measured.length;
       write(this.find('.told'), `${done} of ${total} measurements.`);
       this.#show();
       if (done === total) {
         this.#stop();
-        const said = `${ROUNDS} rounds; the table has the medians, the least and the greatest.`;
-        write(this.find('.told'), said);
+        write(this.find('.told'), `${ROUNDS} rounds; ${size.toLocaleString('en')} entries.`);
       }
     };
     worker.onerror = ({ message }) => {
@@ -104,96 +123,89 @@ export class BenchmarksPanel extends Panel {
   }
 
   #show(): void {
-    const rows = CELLS.flatMap((cell) =>
-      CONTESTANTS.map((who) => {
-        const times = this.#timesOf(cell, who);
-        const peer = this.#timesOf(cell, 'lru-cache');
-        // A ratio compares two runs of the same round.
-        const rounds = times.slice(0, peer.length);
-        const ratios = sorted(rounds.map((time, round) => peer[round]! / time));
-        return { cell, who, times: sorted(times), ratios };
-      }),
-    );
+    const cases = CELLS.map((cell) => ({ cell, rows: rowsOf(this.#measured, cell) }));
     fillTable(
       this.find('.card table'),
-      ['nanoseconds an operation', 'median', 'spread', 'times as fast as lru-cache', 'spread'],
-      rows.map(({ cell, who, times, ratios }) => [
-        `${who}: ${WHAT[cell]}`,
-        ...inWords(times, 0),
-        ...(who === 'lru-cache' ? ['', ''] : inWords(ratios, 2)),
-      ]),
+      ['nanoseconds an operation', 'median', 'spread', 'times as fast as lru-cache'],
+      cases.flatMap(({ cell, rows }) =>
+        rows.map(({ who, times, time, ratio }) => [
+          `${who}: ${WHAT[cell]}`,
+          time,
+          time && `${times[0]!.toFixed(1)} to ${times.at(-1)!.toFixed(1)}`,
+          ratio,
+        ]),
+      ),
     );
-    const most = Math.max(1, ...rows.flatMap(({ times }) => times));
     const place = this.find('.bars');
     const width = widthFor(place);
     place.replaceChildren(
-      ...CELLS.map((cell) => {
+      ...cases.map(({ cell, rows }) => {
         const figure = document.createElement('figure');
         const caption = document.createElement('figcaption');
         caption.textContent = `${WHAT[cell]}: shorter is faster`;
-        const mine = rows.filter((row) => row.cell === cell);
-        figure.append(caption, drawBars(mine, most, width));
+        figure.append(caption, drawBars(rows, width));
         return figure;
       }),
     );
   }
-
-  #timesOf(cell: string, who: string): number[] {
-    return this.#measured
-      .filter((one) => one.cell === cell && one.who === who)
-      .sort((left, right) => left.round - right.round)
-      .map(({ nanoseconds }) => nanoseconds);
-  }
 }
 
-/** Draws a bar for each cache's median time, with a line from its minimum to its maximum. */
-function drawBars(
-  rows: readonly { who: string; times: readonly number[] }[],
-  most: number,
-  width: number,
-): SVGSVGElement {
-  const [step, left] = [30, 135];
+/** Returns the results of a case, from the rounds that all caches have finished. */
+function rowsOf(measured: readonly Measured[], cell: Measured['cell']): Row[] {
+  const ofCell = measured.filter((one) => one.cell === cell);
+  const rounds = Math.floor(ofCell.length / CONTESTANTS.length);
+  const timesOf = (who: Measured['who']): number[] =>
+    ofCell
+      .filter((one) => one.who === who && one.round < rounds)
+      // Round first, so that the ratio is that of the numbers on screen.
+      .map(({ nanoseconds }) => Math.round(10 * nanoseconds) / 10)
+      .sort((left, right) => left - right);
+  const peer = median(timesOf('lru-cache'));
+  return CONTESTANTS.map((who) => {
+    const times = timesOf(who);
+    const time = median(times);
+    const hasRatio = who !== 'lru-cache' && time > 0;
+    return {
+      who,
+      times,
+      time: rounds === 0 ? '' : time.toFixed(1),
+      ratio: hasRatio ? (peer / time).toFixed(2) : '',
+    };
+  });
+}
+
+/**
+ * Draws a bar for each cache's median time, with its numbers above it. The medians set the scale,
+ * because one slow round would shrink all bars. So the line of the spread may end at the edge.
+ */
+function drawBars(rows: readonly Row[], width: number): SVGSVGElement {
+  const step = 40;
+  const numbersOf = ({ time, ratio }: Row): string =>
+    `${time && `${time} ns`}${ratio && `, ${ratio} \u00d7 as fast`}`;
   const svg = shape('svg', {
     viewBox: `0 0 ${width} ${rows.length * step}`,
     role: 'img',
-    'aria-label': rows.map(({ who, times }) => `${who} ${inWords(times, 0)[0]} ns`).join(', '),
+    'aria-label': rows.map((row) => `${row.who} ${numbersOf(row)}`).join('; '),
   });
-  const x = (time: number): number => (time / most) * (width - left - 10);
-  rows.forEach(({ who, times }, at) => {
+  const most = 1.5 * Math.max(1, ...rows.map(({ times }) => median(times)));
+  const x = (time = 0): number => width * Math.min(1, time / most);
+  rows.forEach((row, at) => {
+    const { who, times } = row;
     const y = at * step;
-    const [least = 0, middle = 0, greatest = 0] = [times[0], median(times), times.at(-1)];
+    const kind = who === 'lru-cache' ? 'peer' : 'ours';
     svg.append(
-      shape('text', { x: 0, y: y + 19 }, who),
-      shape('rect', {
-        x: left,
-        y: y + 6,
-        width: x(middle),
-        height: 18,
-        class: who === 'lru-cache' ? 'peer' : 'ours',
-      }),
-      shape('path', { d: `M${left + x(least)} ${y + 15}H${left + x(greatest)}` }),
+      shape('text', { x: 0, y: y + 17 }, who),
+      shape('text', { x: 136, y: y + 17, class: 'number' }, numbersOf(row)),
+      shape('rect', { x: 0, y: y + 22, width: x(median(times)), height: 14, class: kind }),
+      shape('path', { d: `M${x(times[0])} ${y + 29}H${x(times.at(-1))}` }),
     );
   });
   return svg;
 }
 
-function sorted(numbers: readonly number[]): number[] {
-  return [...numbers].sort((left, right) => left - right);
-}
-
-/** Returns the median of sorted numbers, or `undefined` if there are none. */
-function median(numbers: readonly number[]): number | undefined {
-  return numbers[Math.floor(numbers.length / 2)];
-}
-
-/** Formats the median and the range of sorted numbers, with `digits` decimal places. */
-function inWords(numbers: readonly number[], digits: number): [string, string] {
-  const [least, greatest] = [numbers[0], numbers.at(-1)];
-  if (least === undefined || greatest === undefined) {
-    return ['', ''];
-  }
-  const spread = `${least.toFixed(digits)} to ${greatest.toFixed(digits)}`;
-  return [median(numbers)!.toFixed(digits), spread];
+/** Returns the median of sorted numbers, or 0 if there are none. */
+function median(numbers: readonly number[]): number {
+  return numbers[Math.floor(numbers.length / 2)] ?? 0;
 }
 
 customElements.define(BenchmarksPanel.tag, BenchmarksPanel);
