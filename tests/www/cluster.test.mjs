@@ -122,7 +122,17 @@ test('a restarted node is empty, and stores only later writes', async () => {
     await act(page, 'Kill a', /killed/);
     await act(page, 'Start a', /back, empty/);
     await waitForHeld(page, ['nothing', 'v1', 'v1']);
-    await act(page, 'Read', /^read: v1/);
+    await untilAllUp(page);
+    for (let reads = 0; reads < 4; reads++) {
+      await page.locator('.log').evaluate((log) => log.replaceChildren());
+      await act(page, 'Read', /^read: v1/);
+    }
+    await waitForHeld(page, ['nothing', 'v1', 'v1']);
+    await waitForText(
+      page,
+      '.why-empty',
+      /^Reads do not refill.*lost a newer write.*Write the key/,
+    );
     // The restarted node accepts writes after half a second, once the client has reconnected.
     const [a, b] = [0, 1].map((at) => page.locator('.nodes tbody td:nth-child(4)').nth(at));
     for (let version = 2; (await a.textContent()) === 'nothing'; version++) {
@@ -131,6 +141,34 @@ test('a restarted node is empty, and stores only later writes', async () => {
       await b.getByText(`v${version}`, { exact: true }).waitFor();
     }
     assert.notEqual(await a.textContent(), 'v1');
+    await waitForText(page, '.why-empty', /^$/);
+  });
+});
+
+test('a restarted node that is no replica of the key is not promised a write', async () => {
+  await visit('cluster', async (page) => {
+    await waitForText(page, '.placed', /belongs to/);
+    const replicas = (await page.textContent('.placed')).match(/\b[a-e]\b/g);
+    const other = [...'abcde'].find((id) => !replicas.includes(id));
+    await button(page, `Kill ${other}`).click();
+    await button(page, `Start ${other}`).click();
+    await waitForText(page, '.why-empty', new RegExp(`^${other} is not a replica of this key\\.$`));
+  });
+});
+
+test('a failed write says that it may take effect, and a read that returns it says so', async () => {
+  await visit('cluster', async (page) => {
+    await openThree(page);
+    await writeFirst(page);
+    await waitForHeld(page, ['v1', 'v1', 'v1']);
+    for (const id of 'ab') await act(page, `Pause ${id}`, /paused/);
+    const written = await act(page, 'Write', /^write v2/);
+    assert.match(written, /ERR_CACHE_QUORUM.* ms\. It may still take effect/);
+    assert.doesNotMatch(await act(page, 'Read', /^read: ERR_CACHE_QUORUM/), /take effect/);
+    for (const id of 'ab') await act(page, `Resume ${id}`, /resumed/);
+    await waitForHeld(page, ['v2', 'v2', 'v2']);
+    await untilAllUp(page);
+    assert.match(await act(page, 'Read', /^read: /), /^read: v2, \d+ ms\. Its write had failed/);
   });
 });
 

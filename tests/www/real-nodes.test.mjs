@@ -80,6 +80,10 @@ test('tidecache-node lets the page in with its token, and not without', async (c
     const [[, state, answers]] = await health(page, ['up']);
     assert.equal(state, 'up');
     assert.match(answers, /^\d+\.\d ms$/);
+    // The result belongs to the address and the token that were in the form.
+    await page.getByLabel('Token, if the nodes need one').fill('other');
+    assert.equal(await page.textContent(STATUS), '');
+    assert.equal(await page.locator('.health tr').count(), 0);
   });
 });
 

@@ -35,6 +35,7 @@ export const CLUSTER_MARKUP = `
           <p class="note">The state as the client sees it, which replica of the key the node is, and
             the version that it stores.</p>
           <p class="note restarted" role="status"></p>
+          <p class="note why-empty" role="status"></p>
         </section>
         <section class="card" aria-labelledby="log-title">
           <h2 id="log-title">What happened</h2>

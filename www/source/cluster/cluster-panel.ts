@@ -9,13 +9,22 @@ import { write } from '../shell/table';
 import { describe, showTrouble } from '../shell/trouble';
 import { ClusterDrawing, type NodeLook } from './cluster-drawing';
 import { CLUSTER_MARKUP } from './cluster-markup';
-import { emptied, failure, guarantee, placement, whyMissed } from './cluster-words';
+import {
+  aftermath,
+  emptied,
+  failure,
+  guarantee,
+  placement,
+  whyEmpty,
+  whyMissed,
+} from './cluster-words';
 import { nodeName, World, type Quorums, type WorldNode } from './cluster-world';
 import { watchRealNodes } from './real-nodes';
 
 const LOG_LINES = 8;
 const PACE_MS = 700;
 const NO_KEY = 'Enter a key.';
+const FROM_FAILED_WRITE = 'Its write had failed, but has taken effect.';
 
 /** The panel at the address `#/cluster`. */
 export class ClusterPanel extends Panel {
@@ -29,6 +38,8 @@ export class ClusterPanel extends Panel {
   #written = 0;
   /** The latest acknowledged write for each key. A read must not return an older number. */
   readonly #acknowledged = new Map<string, { number: number; began: number }>();
+  /** The numbers of the writes that have failed. A read may still return one of them. */
+  readonly #failedWrites = new Set<number>();
   /** Why the sliders' settings are refused, or `''`. */
   #refusal = '';
   #underWay: { kind: string; label: string } = { kind: 'quiet', label: '' };
@@ -106,6 +117,7 @@ export class ClusterPanel extends Panel {
   #enter(world: World): void {
     this.#world = world;
     this.#acknowledged.clear();
+    this.#failedWrites.clear();
     this.#counts = { failed: 0, wrong: 0 };
     this.#written = 0;
     this.#isReady = false;
@@ -200,7 +212,14 @@ export class ClusterPanel extends Panel {
     await this.#operate(`write v${number}`, 'write', `v${number}`, async (world, key) => {
       this.#written = number;
       const began = performance.now();
-      await world.cache.set(key, number);
+      try {
+        await world.cache.set(key, number);
+      } catch (error) {
+        if (this.#world === world) {
+          this.#failedWrites.add(number);
+        }
+        throw error;
+      }
       if (this.#world === world && number > (this.#acknowledged.get(key)?.number ?? 0)) {
         this.#acknowledged.set(key, { number, began });
       }
@@ -219,7 +238,7 @@ export class ClusterPanel extends Panel {
       if (found < (last?.number ?? 0)) {
         this.#counts.wrong++;
       }
-      return [`v${found}`];
+      return [`v${found}`, this.#failedWrites.has(found) ? FROM_FAILED_WRITE : ''];
     });
   }
 
@@ -241,11 +260,12 @@ export class ClusterPanel extends Panel {
     const underWay = { kind, label };
     this.#underWay = underWay;
     const began = performance.now();
-    const took = (): string => `${(performance.now() - began).toFixed(0)} ms`;
+    const ending = (sentence = ''): string =>
+      `${(performance.now() - began).toFixed(0)} ms${sentence && `. ${sentence}`}`;
     try {
       const [found, reason] = await work(world, key);
       if (this.#world === world) {
-        this.#showOutcome(key, `${what}: ${found}, ${took()}${reason ? `. ${reason}` : ''}`);
+        this.#showOutcome(key, `${what}: ${found}, ${ending(reason)}`);
       }
     } catch (error) {
       const replicas = await world.replicasOf(key).catch(() => []);
@@ -253,7 +273,8 @@ export class ClusterPanel extends Panel {
         return;
       }
       this.#counts.failed++;
-      this.#showOutcome(key, `${what}: ${failure(error, replicas)}, ${took()}`, 'trouble');
+      const text = `${what}: ${failure(error, replicas)}, ${ending(aftermath(error))}`;
+      this.#showOutcome(key, text, 'trouble');
     }
     if (this.#underWay === underWay) {
       this.#underWay = { kind: 'quiet', label: '' };
@@ -285,6 +306,7 @@ export class ClusterPanel extends Panel {
       })
       .map(({ id }) => id);
     write(this.find('.restarted'), emptied(restarted));
+    write(this.find('.why-empty'), key === '' ? '' : whyEmpty(restarted, replicas));
     looks.forEach(({ id, fate, state, held, copy }, at) => {
       const [, says, choice, holds, buttons] = rows[at]!.cells;
       rows[at]!.classList.toggle('emptied', restarted.includes(id));

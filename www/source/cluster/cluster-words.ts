@@ -12,7 +12,8 @@ export function guarantee({ copies, read, write }: Quorums, missing: number): st
   const overlap = `A read never returns a value older than the last confirmed write, but it may
     miss. A write reaches at least ${write} of the ${copies} replicas and a read asks ${read}, so
     they have a node in common. If a node that the read asks has restarted empty since the write,
-    the read may miss, even though another node still has the value.`;
+    the read may miss, even though another node still has the value. A write that fails is not
+    undone, so a later read may return its value.`;
   const spare = (quorum: number): string =>
     copies === quorum ? 'none' : `${copies - quorum} of the ${copies}`;
   if (missing === 0) {
@@ -33,6 +34,32 @@ export function guarantee({ copies, read, write }: Quorums, missing: number): st
 /** Says which nodes have restarted and do not have the key, or returns `''`. */
 export function emptied(ids: readonly string[]): string {
   return ids.length === 0 ? '' : `Restarted empty, and without this key: ${list.format(ids)}.`;
+}
+
+/**
+ * Says why these restarted nodes stay empty, or returns `''`. A restarted node rejects every
+ * version from before its start, also from a read repair (`src/cluster/replica/mod.rs`).
+ */
+export function whyEmpty(ids: readonly string[], replicas: readonly string[]): string {
+  const others = ids.filter((id) => !replicas.includes(id));
+  const sentences = [];
+  if (others.length < ids.length) {
+    sentences.push(
+      'Reads do not refill a restarted replica. It may have lost a newer write or a delete, so ' +
+        'it rejects values from before its start. Write the key again to fill it.',
+    );
+  }
+  if (others.length > 0) {
+    const verb = others.length === 1 ? 'is not a replica' : 'are not replicas';
+    sentences.push(`${list.format(others)} ${verb} of this key.`);
+  }
+  return sentences.join(' ');
+}
+
+/** Says what may still come of a failed call, or returns `''`. */
+export function aftermath(error: unknown): string {
+  const mayTakeEffect = error instanceof CacheQuorumError && error.indeterminate;
+  return mayTakeEffect ? 'It may still take effect, so a later read may return it.' : '';
 }
 
 /** Returns why a read has missed. `writtenAt` is when the last confirmed write of its key began. */

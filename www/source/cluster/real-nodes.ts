@@ -37,31 +37,44 @@ export function watchRealNodes(place: HTMLElement, signal: AbortSignal): void {
       fillTable(place.querySelector('table')!, ['node', 'state', 'round trip'], rows);
     }
   };
+  /** Closes the client, and removes what it has shown. */
+  const disconnect = (): void => {
+    void cache?.close();
+    cache = undefined;
+    say('');
+    place.querySelector('thead')?.remove();
+    place.querySelector('tbody')?.remove();
+  };
+  const report = (client: DistributedCache, text: string): void => {
+    if (client === cache) {
+      say(text);
+      show();
+    }
+  };
+  form.addEventListener('input', disconnect);
   form.addEventListener('submit', (event) => {
     event.preventDefault();
-    void cache?.close();
+    disconnect();
     const data = new FormData(form);
     const nodes = (data.get('addresses') as string).split(/\s+/).filter((text) => text !== '');
     const token = data.get('token') as string;
     try {
       cache = new DistributedCache({ nodes, ...(token !== '' && { token }) });
     } catch (error) {
-      cache = undefined;
       say(describe(error));
       return;
     }
+    const client = cache;
     say('Connecting');
-    cache.connect().then(
+    client.connect().then(
       () => {
-        say('Connected.');
-        show();
+        report(client, 'Connected.');
       },
       (error: unknown) => {
-        say(describe(error));
-        show();
+        report(client, describe(error));
       },
     );
   });
   every(LOOK_MS, signal, show);
-  signal.addEventListener('abort', () => void cache?.close());
+  signal.addEventListener('abort', disconnect);
 }
