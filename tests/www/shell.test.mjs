@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 
 import { firstLoad, gzipBytes } from '../../xtask/js/www.mjs';
-import { untilFilled, visit, waitForText } from './visit.mjs';
+import { slide, untilFilled, visit, waitForText } from './visit.mjs';
 
 const PANELS = ['', 'stampede', 'live', 'policies', 'cluster', 'response', 'benchmarks'];
 const FIRST_LOAD_BYTES_MAX = 64_200;
@@ -210,6 +210,36 @@ test('a link shows its panel, sets the page title and moves the focus', async ()
     assert.equal(await page.locator('start-panel').count(), 0);
     await page.goBack();
     await page.locator('start-panel').waitFor();
+  });
+});
+
+for (const [panel, slider] of [
+  ['live', 'size'],
+  ['stampede', 'rate'],
+]) {
+  test(`#/${panel} says during a pause that its figures are older than a change`, async () => {
+    await visit(panel, async (page) => {
+      const pause = page.getByRole('button', { name: 'Pause' });
+      await slide(page, slider, 20);
+      await pause.click();
+      assert.ok(await page.isHidden('.paused-note'));
+      await slide(page, slider, 10);
+      await page.getByText('these figures are from before your change').waitFor();
+      await pause.click();
+      assert.ok(await page.isHidden('.paused-note'));
+    });
+  });
+}
+
+test('an address that names no panel shows the first screen', async () => {
+  await visit('constructor', async (page) => {
+    for (const name of ['__proto__', 'toString', 'nowhere']) {
+      await page.locator('start-panel').evaluate((panel) => panel.remove());
+      await page.evaluate((name) => (location.hash = `#/${name}`), name);
+    }
+    await page.locator('start-panel').waitFor();
+    assert.equal(await page.title(), 'tidecache');
+    assert.ok(await page.isHidden('#trouble'));
   });
 });
 

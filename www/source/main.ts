@@ -37,7 +37,7 @@ let shown: string | undefined;
 /** Returns the panel name in the URL's hash. Any query after it is left to the panel. */
 function wanted(): string {
   const name = /^#\/(\w*)/.exec(location.hash)?.[1] ?? '';
-  return name in PANELS ? name : '';
+  return Object.hasOwn(PANELS, name) ? name : '';
 }
 
 /**

@@ -1,6 +1,7 @@
 /** The markup of the live cache panel. */
 
 import { CODE_BOX } from '../shell/code';
+import { PAUSED_NOTE } from '../shell/paused-note';
 import { slider } from '../shell/slider';
 
 /** The option value and the display name of each eviction policy. */
@@ -56,6 +57,7 @@ export const LIVE_MARKUP = `
   <div class="beside">
     <section class="card" aria-labelledby="rate-title">
       <h2 id="rate-title">Hit rate</h2>
+      ${PAUSED_NOTE}
       <ul class="legend">
         <li><i class="sea"></i>by requests <b class="rate">0.0 %</b></li>
         <li><i class="sand"></i>by bytes <b class="byte-rate">0.0 %</b></li>

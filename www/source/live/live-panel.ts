@@ -8,6 +8,7 @@ import { callWith, copyOnClick, showCode } from '../shell/code';
 import { drawingMs, every, onFrames } from '../shell/frames';
 import { LiveChart, PERCENT } from '../shell/live-chart';
 import { Panel } from '../shell/panel';
+import { setOutdatedByPause } from '../shell/paused-note';
 import { ratioScale, sayMeaning } from '../shell/slider';
 import { fillTable, write } from '../shell/table';
 import { showTrouble } from '../shell/trouble';
@@ -78,6 +79,7 @@ export class LivePanel extends Panel {
     this.listen('form', 'input', () => {
       const next = this.#settings();
       load.change(next);
+      setOutdatedByPause(this, this.#paused);
       showCode(this.find('.code pre'), codeFor(next));
     });
     showCode(this.find('.code pre'), codeFor(load.settings));
@@ -88,6 +90,7 @@ export class LivePanel extends Panel {
     this.listen('.pause', 'click', () => {
       this.#paused = !this.#paused;
       this.find('.pause').setAttribute('aria-pressed', String(this.#paused));
+      setOutdatedByPause(this, false);
     });
     this.listen('.fill', 'click', () => {
       load.fill().catch(showTrouble);

@@ -3,6 +3,7 @@
 import '../../style/live.css';
 import { drawingMs, every } from '../shell/frames';
 import { Panel } from '../shell/panel';
+import { PAUSED_NOTE, setOutdatedByPause } from '../shell/paused-note';
 import { ratioScale, sayMeaning, slider, type Slider } from '../shell/slider';
 import { showTrouble } from '../shell/trouble';
 import { CONNECTION_WAIT_SECONDS, CONNECTIONS } from './database';
@@ -46,6 +47,7 @@ export class StampedePanel extends Panel {
       ${toggle('slow', 'Slow database')}${toggle('down', 'Database down')}
       ${toggle('pause', 'Pause')}
     </div>
+    ${PAUSED_NOTE}
     <div class="lanes">${LANES.map(laneMarkup).join('')}</div>
     <form class="traffic" autocomplete="off">
       ${SLIDERS.map(slider).join('')}
@@ -99,13 +101,21 @@ export class StampedePanel extends Panel {
   }
 
   #listenToControls(): void {
-    this.listen('form', 'input', () => this.#traffic());
+    const noteChange = (): void => {
+      setOutdatedByPause(this, this.#isPressed('.pause'));
+    };
+    this.listen('form', 'input', () => {
+      this.#traffic();
+      noteChange();
+    });
     this.listen('.expire', 'click', () => {
       this.#expires = true;
+      noteChange();
     });
     for (const button of ['.slow', '.down', '.pause']) {
       this.listen(button, 'click', () => {
         this.find(button).setAttribute('aria-pressed', String(!this.#isPressed(button)));
+        setOutdatedByPause(this, button !== '.pause' && this.#isPressed('.pause'));
       });
     }
   }
