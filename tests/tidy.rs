@@ -38,7 +38,9 @@ fn modules_import_only_modules_of_lower_layers() {
 
 #[test]
 fn typescript_files_have_no_import_cycles() {
-    let complaints = typescript::circles(&read(Path::new("src/ts")));
+    let mut sources = read(Path::new("src/ts"));
+    sources.extend(read(Path::new("www/source")));
+    let complaints = typescript::circles(&sources);
     assert!(complaints.is_empty(), "\n{}\n", complaints.join("\n"));
 }
 

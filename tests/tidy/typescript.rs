@@ -1,10 +1,10 @@
-//! Checks that `src/ts` has no import cycles. Type-only imports count too.
+//! Checks that `src/ts` and the playground have no import cycles. Type-only imports count too.
 
 use std::collections::{HashMap, HashSet};
 
 use super::source::Source;
 
-/// Returns the files that a file imports, as paths below `src/`, with their lines.
+/// Returns the files that a file imports, with their lines. Paths lack a leading `src/`.
 pub(crate) fn imports(source: &Source) -> Vec<(usize, String)> {
     let path = source.path.trim_prefix("src/");
     let folder = path.rsplit_once('/').map_or("", |(folder, _)| folder);
@@ -19,7 +19,7 @@ pub(crate) fn imports(source: &Source) -> Vec<(usize, String)> {
     found
 }
 
-/// Resolves the import `name` in `folder` to a path below `src/`, or `None` if it is outside.
+/// Resolves the import `name` in `folder` to a path, or `None` if it leaves the top folder.
 fn resolve(folder: &str, name: &str) -> Option<String> {
     let mut parts: Vec<&str> = folder.split('/').filter(|part| !part.is_empty()).collect();
     for part in name.split('/') {
@@ -29,14 +29,16 @@ fn resolve(folder: &str, name: &str) -> Option<String> {
             _ => parts.push(part),
         }
     }
-    Some(parts.join("/").replace(".js", ".ts"))
+    let path = parts.join("/").replace(".js", ".ts");
+    // The playground leaves out the extension of TypeScript files.
+    Some(if parts.last()?.contains('.') { path } else { format!("{path}.ts") })
 }
 
 /// Returns each import cycle once.
 pub(crate) fn circles(sources: &[Source]) -> Vec<String> {
     let files: HashMap<&str, Vec<String>> = sources
         .iter()
-        .filter_map(|source| Some((source.path.strip_prefix("src/")?, source)))
+        .map(|source| (source.path.trim_prefix("src/"), source))
         .map(|(path, source)| (path, imports(source).into_iter().map(|(_, file)| file).collect()))
         .collect();
     let mut names: Vec<&str> = files.keys().copied().collect();
@@ -58,7 +60,7 @@ fn follow<'a>(
     found: &mut Vec<String>,
 ) {
     if let Some(start) = way.iter().position(|one| *one == file) {
-        found.push(format!("src/{}: imported in a circle", way[start..].join(" -> ")));
+        found.push(format!("{}: imported in a circle", way[start..].join(" -> ")));
     } else if done.insert(file) {
         way.push(file);
         for other in files.get(file).into_iter().flatten() {
@@ -105,8 +107,17 @@ mod tests {
             source(&format!("src/ts/base/{name}.ts"), &text)
         };
         let all = [file("a", "b"), file("b", "c"), file("c", "b")];
-        assert_eq!(circles(&all), ["src/ts/base/b.ts -> ts/base/c.ts: imported in a circle"]);
+        assert_eq!(circles(&all), ["ts/base/b.ts -> ts/base/c.ts: imported in a circle"]);
         assert_eq!(circles(&all[..2]), [""; 0]);
+    }
+
+    #[test]
+    fn an_import_cycle_of_the_playground_is_reported() {
+        let all = [
+            source("www/source/a.ts", "import { b } from './b.mjs';"),
+            source("www/source/b.mjs", "import { a } from './a';"),
+        ];
+        assert_eq!(circles(&all), ["www/source/a.ts -> www/source/b.mjs: imported in a circle"]);
     }
 
     #[test]
