@@ -120,6 +120,26 @@ test('makes no call time out behind a load that began too early for it', async (
   }
 });
 
+test('makes no call time out behind a load that will add a held tag', async (world) => {
+  const { open, writer, reader } = world;
+  const caches = [writer.cache, reader, open().cache];
+  const loader = async ({ setOptions }) => {
+    const startedAt = performance.now();
+    await elapse(700);
+    setOptions(TAGGED);
+    return startedAt;
+  };
+  await reader.getOrSet('k', loader);
+  const call = async (at) => {
+    await elapse(10 * at);
+    const calledAt = performance.now();
+    assert.ok((await caches[at % 3].getOrSet('k', loader, { timeout: 1000 })) >= calledAt);
+  };
+  const calls = () => Promise.all(Array.from({ length: 100 }, (_, at) => call(at)));
+  await writer.cache.invalidating(TAGGED, calls);
+  assert.equal(await reader.getOrSet('k', loader), await reader.get('k'));
+});
+
 test("is not ended by another client's fresh, expire, touch or ifAbsent", async (world) => {
   const { writer, reader } = world;
   await writer.cache.invalidating(KEY, async () => {

@@ -208,10 +208,17 @@ export class LoaderRun<V> extends Flight<V> {
     return this.claim.lease !== undefined;
   }
 
-  /** Whether a write held its key or one of its tags. That write may commit at any moment. */
+  /**
+   * Whether a write held its key, one of its tags, or one that the key's last loader has added.
+   * That write may commit at any moment.
+   */
   get isHeld(): boolean {
-    const isHeldTag = (name: string): boolean => this.#tokens.get(name) === HELD;
-    return this.claim.isHeld === true || this.storing.markers.some(isHeldTag);
+    for (const [name, token] of this.#tokens) {
+      if (token === HELD && name !== ANY_TAG) {
+        return true;
+      }
+    }
+    return this.claim.isHeld === true;
   }
 
   /** Whether it waits for the backend, before or after its loader. */
@@ -482,6 +489,11 @@ export class LoaderRun<V> extends Flight<V> {
     return Promise.all([read([...names]), anyTag]).then(
       (all) => {
         this.#tokens = new Map(all.flatMap((tokens) => [...tokens]));
+        if (this.isHeld) {
+          // Nothing will be stored, so the lease would only keep other clients waiting.
+          this.#release = undefined;
+          this.keptLease!.release();
+        }
       },
       (error: unknown) => {
         if (!this.#mostTolerant.loadsDespite(error)) {
