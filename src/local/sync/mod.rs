@@ -32,6 +32,7 @@ mod lost_loads;
 pub(crate) mod primitives;
 mod ranks;
 mod set;
+mod shards;
 mod sweeper;
 mod table;
 mod tags;
