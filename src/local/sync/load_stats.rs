@@ -1,6 +1,6 @@
 //! The counters of loads.
 
-use core::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use core::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
 
 /// How many loaders a cache has run, as returned by [`load_stats`](super::Cache::load_stats).
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -12,31 +12,43 @@ pub struct LoadStats {
     pub load_errors: u64,
 }
 
-/// It has its own cache line, because hits read the fields around it.
+/// How many counters of loads a cache has. With one, each miss would wait for another core's cache.
+const STRIPES: usize = 16;
+
+/// The counts of a cache. Threads take turns in choosing their counter of `loads`.
+#[derive(Default)]
+pub(crate) struct LoadCounts {
+    loads: [Counter; STRIPES],
+    errors: Counter,
+}
+
+/// A counter in its own cache line.
 #[derive(Default)]
 #[repr(align(64))]
-pub(crate) struct LoadCounts {
-    loads: AtomicU64,
-    errors: AtomicU64,
-}
+struct Counter(AtomicU64);
 
 impl LoadCounts {
     #[inline]
     pub(crate) fn note_load(&self) {
-        self.loads.fetch_add(1, Relaxed);
+        static THREADS: AtomicUsize = AtomicUsize::new(0);
+        std::thread_local!(static NUMBER: usize = THREADS.fetch_add(1, Relaxed));
+        let stripe = NUMBER.try_with(|number| number % STRIPES).unwrap_or(0);
+        self.loads[stripe].0.fetch_add(1, Relaxed);
     }
 
     #[cold]
     pub(crate) fn note_error(&self) {
-        self.errors.fetch_add(1, Relaxed);
+        self.errors.0.fetch_add(1, Relaxed);
     }
 
     pub(super) fn read(&self) -> LoadStats {
-        LoadStats { loads: self.loads.load(Relaxed), load_errors: self.errors.load(Relaxed) }
+        let loads = self.loads.iter().map(|counter| counter.0.load(Relaxed)).sum();
+        LoadStats { loads, load_errors: self.errors.0.load(Relaxed) }
     }
 
     pub(super) fn reset(&self) {
-        self.loads.store(0, Relaxed);
-        self.errors.store(0, Relaxed);
+        for counter in self.loads.iter().chain([&self.errors]) {
+            counter.0.store(0, Relaxed);
+        }
     }
 }

@@ -49,4 +49,4 @@ pub use loads::Loaded;
 pub(crate) use loads::{LoadKind, TaskWaiters, Ticket};
 #[cfg(feature = "client")]
 pub(crate) use lost_loads::{LOST_AFTER, Repeats};
-pub(crate) use tasks::AgedValue;
+pub(crate) use tasks::{AgedValue, LockedSet};

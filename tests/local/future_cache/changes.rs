@@ -94,3 +94,16 @@ fn a_put_is_stored_however_many_other_tags_are_invalidated() {
     add_one(&cache, || (0..10_001).for_each(|tag| _ = cache.invalidate_tag(&tag.to_string())));
     assert_eq!((cache.get(&1), cache.invalidate_tag("rights")), (Some(1), 1));
 }
+
+#[test]
+fn a_nested_compute_keeps_tags_and_ttl_and_the_outer_one_reports_that_it_came_first() {
+    let (cache, _, _) = timed(|builder| builder);
+    cache.insert_tagged(1, 0, MINUTE / 2, &["rights"]);
+    let outer = cache.entry(1).and_compute_with(async |_| {
+        assert!(matches!(add_one(&cache, || {}), CompResult::ReplacedWith(_)));
+        Op::Put(10)
+    });
+    assert!(matches!(outer.now_or_never(), Some(CompResult::Unchanged(it)) if *it.value() == 1));
+    assert!(cache.time_to_live(&1).unwrap() <= MINUTE / 2);
+    assert_eq!((cache.get(&1), cache.invalidate_tag("rights")), (Some(1), 1));
+}

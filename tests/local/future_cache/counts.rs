@@ -1,10 +1,11 @@
-//! `load_stats`, and when the closure of `try_get_or_load_with` runs.
+//! `stats`, `load_stats`, and when the closure of `try_get_or_load_with` runs.
 
 use std::cell::Cell;
 use std::future::{pending, ready};
 
 use futures::FutureExt;
 use futures::executor::block_on;
+use tidecache::future::CacheBuilder;
 
 use crate::{MINUTE, poll, timed};
 
@@ -43,4 +44,36 @@ fn load_stats_counts_each_loader_once_and_only_errors_as_failures() {
     assert_eq!(counts(), (5, 3));
     cache.reset_stats();
     assert_eq!(counts(), (0, 0));
+}
+
+#[test]
+fn load_stats_adds_up_the_loads_of_all_threads() {
+    let cache = tidecache::sync::Cache::new(100);
+    for key in 0..40 {
+        std::thread::scope(|scope| _ = scope.spawn(|| cache.get_or_load(&key, || key)));
+    }
+    assert_eq!(cache.load_stats().loads, 40);
+    cache.reset_stats();
+    assert_eq!(cache.load_stats().loads, 0);
+}
+
+#[test]
+fn each_async_call_counts_one_hit_or_one_miss() {
+    type Options = fn(CacheBuilder<u32, u32>) -> CacheBuilder<u32, u32>;
+    let variants: [(Options, _); 4] = [
+        (|builder| builder, (2, 4)),
+        (|builder| builder.time_to_idle(MINUTE), (2, 4)),
+        (|builder| builder.refresh_ahead(0.5), (2, 4)),
+        (|builder| builder.stale_while_revalidate(MINUTE), (3, 3)),
+    ];
+    for (options, hits_and_misses) in variants {
+        let (cache, clock, _) = timed(options);
+        // The keys are missing, fresh and expired.
+        for seconds in [0, 40, 61] {
+            clock.advance(seconds);
+            block_on(cache.get_with(1, ready(1)));
+            block_on(cache.entry(2).or_insert_with(ready(2)));
+        }
+        assert_eq!((cache.stats().hits, cache.stats().misses), hits_and_misses);
+    }
 }
