@@ -61,6 +61,9 @@ impl Time {
     /// Returns the end of a TTL that begins now; `recent` is the coarse reading.
     #[inline]
     pub(super) fn deadline(&self, ttl: u64, recent: Instant) -> Instant {
+        if ttl == FOREVER {
+            return Instant::NEVER;
+        }
         let start = if ttl >= COARSE_TTL_MIN { recent } else { self.now() };
         Instant::from_nanos(start.as_nanos().saturating_add(ttl))
     }
