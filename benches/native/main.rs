@@ -9,9 +9,10 @@
 //! Both use a Zipf distribution with exponent 0.99. *evict* inserts new keys into a full cache.
 //! *sweep* times consecutive `advance` calls over 30 simulated days, in microseconds.
 //!
-//! `native shared ROUNDS`, `native weigher ROUNDS` and `native weights [FILE...]` measure the
-//! thread-safe caches.
+//! `native shared ROUNDS`, `native calls ROUNDS`, `native weigher ROUNDS` and
+//! `native weights [FILE...]` measure the thread-safe caches.
 
+mod calls;
 mod clock;
 mod contestant;
 mod load;
@@ -28,6 +29,7 @@ fn main() {
     let words: Vec<String> = std::env::args().skip(1).filter(|word| word != "--bench").collect();
     match &words[..] {
         [part, rounds] if part == "shared" => return shared::run(rounds.parse().expect("rounds")),
+        [part, rounds] if part == "calls" => return calls::run(rounds.parse().expect("rounds")),
         [part, rounds] if part == "weigher" => {
             return weights::run_speeds(rounds.parse().expect("rounds"));
         }

@@ -48,6 +48,8 @@ pub(crate) enum Keys {
     Zipf,
     /// This fraction of the requests is for new keys, and the rest for 20,000 hot keys.
     Misses(f64),
+    /// Each of the first ids, up to this one, is equally likely.
+    Hits(u64),
 }
 
 impl Keys {
@@ -57,6 +59,7 @@ impl Keys {
             Self::Zipf => zipf(fraction(serial), 1e6),
             Self::Misses(part) if fraction(serial) < part => serial,
             Self::Misses(_) => mix(!serial) % 20_000,
+            Self::Hits(ids) => mix(serial) % ids,
         };
         (0..count).map(|at| K::of(id((series + 1) << 32 | at))).collect()
     }

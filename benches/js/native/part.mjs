@@ -14,6 +14,8 @@ import { geometricMean, median } from '../lib/statistics.mjs';
 
 const SHARED = `sync::Cache and future::Cache, 100,000 entries, calls a second by the wall clock. A figure is the
 median of the rounds; above 1 tidecache is faster. quick_cache has no TTL, also where the others have one.`;
+const CALLS = `The hits and the misses of each call apart, with keys and values of 8 bytes and no TTL. Nanoseconds that a
+thread takes for a call, by the wall clock. A figure is the median of the rounds.`;
 const WEIGHER = `sync::Cache with a weigher and room for 100,000 entries of the mean weight: get, and insert after a
 miss, by Zipf's law. Million calls a second; in brackets the requests that hit, counted on one thread.`;
 const WEIGHTS = `Hit ratios of sync::Cache with a weigher, on generated requests; in brackets the part of the
@@ -52,6 +54,7 @@ export async function runNative(options) {
   const program = await buildProgram(onProgress);
   const parts = [];
   if (pattern.test('shared')) parts.push(speeds(await program('shared', rounds)));
+  if (pattern.test('calls')) printCalls(await program('calls', rounds));
   if (pattern.test('weigher')) parts.push(weigherSpeeds(await program('weigher', rounds)));
   if (pattern.test('weights')) parts.push(hitRatios(await program('weights')));
   const compared = extent === 'full' ? ALL : FEW;
@@ -95,6 +98,15 @@ function speeds(measured) {
   const heads = ['times as fast as', 'quick_cache', 'quick_cache, despite a TTL', 'moka, with TTL'];
   const cases = measured.map((one) => [nameOf(one), 'million calls a second', ...millions(one)]);
   return { table: printTable(heads, rows), cases };
+}
+
+function printCalls(measured) {
+  printHead('native: calls', CALLS);
+  const rows = measured.map(({ call, kind, entries, threads, rounds }) => [
+    `${call}, ${kind}, ${short(entries)}, threads ${threads}`,
+    ...CACHES.map((_, who) => figure((threads * 1e9) / median(rounds.map((round) => round[who])))),
+  ]);
+  printTable(['nanoseconds', ...CACHES], rows);
 }
 
 function weigherSpeeds(measured) {
