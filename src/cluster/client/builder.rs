@@ -222,6 +222,13 @@ impl ClientBuilder {
         self
     }
 
+    /// Sets when a load counts as lost, so that a test need not wait for five minutes.
+    #[cfg(feature = "internals")]
+    pub(crate) const fn lost_after(mut self, time: Duration) -> Self {
+        self.0.lost_after = Some(time);
+        self
+    }
+
     /// Returns the client. It connects at its first call, so this needs no runtime.
     ///
     /// # Errors

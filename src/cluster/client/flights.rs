@@ -22,6 +22,7 @@ use core::any::Any;
 use core::future::poll_fn;
 use core::sync::atomic::{AtomicU64, AtomicUsize, Ordering::SeqCst};
 use core::task::Poll;
+use core::time::Duration;
 use std::sync::{Arc, Mutex, OnceLock};
 
 use futures::FutureExt;
@@ -43,6 +44,8 @@ pub(super) struct Flights {
     open: Arc<Mutex<OpenFlights>>,
     step: AtomicU64,
     repeats: Repeats,
+    /// Replaces [`LOST_AFTER`], for tests.
+    lost_after: Option<Duration>,
     /// The running loaders by key, also those whose flights no call can join.
     loaders: Mutex<HashMap<String, Vec<Loader>>>,
 }
@@ -102,6 +105,10 @@ pub(super) struct Member {
 }
 
 impl Flights {
+    pub(super) fn new(lost_after: Option<Duration>) -> Self {
+        Self { lost_after, ..Self::default() }
+    }
+
     /// Joins the flight of a key, or begins one.
     pub(super) fn join(&self, key: &str) -> Member {
         let mut open = lock(&self.open);
@@ -139,7 +146,8 @@ impl Flights {
 
     /// Notes that the loader of a flight begins `now`.
     pub(super) fn begin_load<'a>(&'a self, leader: &'a Member, now: Instant) -> RunningLoader<'a> {
-        let lost_at = *leader.flight.lost_at.get_or_init(|| now + LOST_AFTER);
+        let lost_after = self.lost_after.unwrap_or(LOST_AFTER);
+        let lost_at = *leader.flight.lost_at.get_or_init(|| now + lost_after);
         let (key, (value, overtaken)) = (leader.key(), oneshot::channel());
         lock(&self.loaders).entry_ref(key).or_default().push(Loader { lost_at, value });
         RunningLoader { flights: self, key, overtaken }

@@ -164,7 +164,7 @@ impl Client {
         let (sender, receiver) = oneshot::channel();
         let inner = Arc::new(Inner {
             backend,
-            flights: Flights::default(),
+            flights: Flights::new(options.lost_after),
             marker_writes: Flights::default(),
             unnoted: Mutex::default(),
             removals: removals::Removals::default(),

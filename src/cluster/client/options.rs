@@ -36,6 +36,7 @@ pub(super) struct Options {
     pub(super) max_ttl: Duration,
     pub(super) timeout: Duration,
     pub(super) loads_when_unavailable: bool,
+    pub(super) lost_after: Option<Duration>,
 }
 
 impl Default for Options {
@@ -63,6 +64,7 @@ impl Default for Options {
             max_ttl: Duration::from_hours(24),
             timeout: Duration::from_secs(1),
             loads_when_unavailable: false,
+            lost_after: None,
         }
     }
 }

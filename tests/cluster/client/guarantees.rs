@@ -117,6 +117,7 @@ async fn keeps_the_guarantees(mut backend: Backend) {
     crate::languages::share_envelopes(&mut backend.peer, &backend.options).await;
     crate::long_keys::share_long_names(&mut backend.peer, &cache).await;
     crate::waiting::nobody_queues(&backend.options).await;
+    crate::waiting::a_value_releases_the_callers_of_a_lost_load(&backend.options).await;
     crate::languages::free_each_other(&mut backend.peer, &backend.options).await;
     clear_leaves_another_cache_alone(&backend, &cache).await;
     a_load_undoes_no_change(&mut backend).await;

@@ -1,4 +1,4 @@
-//! Calls that wait for a load. `guarantees.rs` runs [`nobody_queues`] on every backend.
+//! Calls that wait for a load. `guarantees.rs` runs the first two checks on every backend.
 
 use std::future::pending;
 use std::pin::Pin;
@@ -10,6 +10,7 @@ use futures::FutureExt;
 use futures::channel::oneshot;
 use futures::future::{Either, join, join_all, select};
 use tidecache::cluster::{Client, ClientBuilder, ClientError};
+use tidecache::internals::client::lose_loads_after;
 use tokio::sync::SetOnce;
 
 use crate::engines::peer::Peer;
@@ -30,6 +31,35 @@ pub(crate) async fn nobody_queues(options: &ClientBuilder) {
         a_value_that_is_not_for_storing_frees_all(&clients[..3], pauses).await;
     })
     .await;
+}
+
+pub(crate) async fn a_value_releases_the_callers_of_a_lost_load(options: &ClientBuilder) {
+    let cache = connected(lose_loads_after(options.clone(), Duration::ZERO)).await;
+    let other = connected(options.clone()).await;
+    for key in ["lost and repeated", "lost and written"] {
+        let (loads, client) = (cache.stats().loads, cache.clone());
+        let callers = tokio::spawn(async move {
+            let begun = AtomicU32::new(0);
+            let load = async || if begun.fetch_add(1, SeqCst) == 0 { pending().await } else { 7 };
+            join_all([(); 3].map(|()| client.get_with(key, load()))).await
+        });
+        until("the load has begun", async || cache.stats().loads > loads).await;
+        // In five minutes the lease would have ended. Here a write ends it.
+        if key == "lost and written" {
+            other.set(key, &7).await.unwrap();
+        } else {
+            other.delete(key).await.unwrap();
+        }
+        // A pause can end the lease of the repeat, which is then not stored.
+        until("the key has a value", async || {
+            let mut repeat = Box::pin(cache.get_with(key, async { 7_u8 }));
+            until("the call returns", async || !outlasts_rounds(&cache, &mut repeat).await).await;
+            cache.get::<u8>(key).await == Ok(Some(7))
+        })
+        .await;
+        until("the callers return", async || callers.is_finished()).await;
+        assert_eq!(callers.await.unwrap(), [Ok(7_u8), Ok(7), Ok(7)]);
+    }
 }
 
 /// Does 20 reads, which gives concurrently polled calls of this client time to start waiting.
