@@ -7,6 +7,8 @@ import { storageUrl } from '../storage/browser-store.js';
 import { textOf, type ListedFile } from '../storage/precache-list.js';
 import { notStored, type Candidate } from '../storage/precache-store.js';
 
+type Page = Pick<Candidate, 'response' | 'bytes'>;
+
 const PASSWORD_FIELD = /<input\b[^>]*\btype\s*=\s*["']?password/i;
 
 /** Whether a response may be a refusal: a page that was redirected, or has a password field. */
@@ -43,10 +45,12 @@ export async function choosePage(
 }
 
 /** Returns where a request has ended, and whether a password is asked for there. */
-const kindOf = (found: Candidate): string =>
-  `${found.response.url.split('?')[0]!} ${hasPasswordField(found)}`;
+export function kindOf(found: Page): string {
+  const { redirected, url } = found.response;
+  return `${redirected ? url.split('?')[0]! : ''} ${hasPasswordField(found)}`;
+}
 
 const isHtml = ({ response }: Candidate): boolean =>
   /html/.test(response.headers.get('content-type') ?? '');
 
-const hasPasswordField = ({ bytes }: Candidate): boolean => PASSWORD_FIELD.test(textOf(bytes));
+const hasPasswordField = ({ bytes }: Page): boolean => PASSWORD_FIELD.test(textOf(bytes));

@@ -48,7 +48,7 @@ import type { Incoming } from '../flow/exchange.js';
 import { send, usualType, type Network } from '../flow/network.js';
 import { isUnwantedRedirect, mustNotCopy, responseOf, reusable } from '../flow/responses.js';
 import { CacheFirst } from '../flow/strategies.js';
-import { choosePage, mayBeSignIn } from './listed-pages.js';
+import { choosePage, kindOf, mayBeSignIn } from './listed-pages.js';
 import { isInstalling } from './worker-scope.js';
 
 /** Answers a request with a strategy. */
@@ -454,6 +454,13 @@ class WorkerFiles extends PrecacheStore {
     };
     const replace = async (file: ListedFile): Promise<void> => {
       const found = await this.fetchPage(file);
+      if (mayBeSignIn(found) && found.user === undefined) {
+        // The visitor may have signed out, and a sign-in form must not replace the app.
+        const response = (await this.match(file))!;
+        if (kindOf({ response, bytes: await response.arrayBuffer() }) !== kindOf(found)) {
+          return;
+        }
+      }
       await this.put(file, found);
       if (found.user !== undefined) {
         await (await timed(caches).open(this.cacheName)).delete(keyUrl(file), { ignoreVary: true });
