@@ -12,7 +12,7 @@ cache.precache([
 ]);
 
 const here = new URL('harbours/', location.href).pathname;
-// These responses are public. For personal ones, the page has to name its user:
+// These responses have `public` and a lifetime. For others, the page has to name its user:
 // await setUser(user?.id ?? null), from 'tidecache/register'
 cache.listen({
   routes: [

@@ -103,7 +103,7 @@ test('caches that are deleted by hand serve nothing from then on, and fill again
     site.answer = (_, response, pathname) => {
       if (!pathname.startsWith('/first/')) return false;
       asked.push(pathname);
-      response.writeHead(200, { 'cache-control': 'public' }).end(`mail of ${user}`);
+      response.writeHead(200, { 'cache-control': 's-maxage=600' }).end(`mail of ${user}`);
       return true;
     };
     const read = (path) => page.evaluate(async (path) => (await fetch(path)).text(), path);

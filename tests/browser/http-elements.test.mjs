@@ -41,7 +41,11 @@ test('an image is revalidated with its ETag, and not downloaded again', async ()
   const answer = ({ headers }, pathname) => {
     if (pathname !== '/image') return undefined;
     tags.push(headers['if-none-match']);
-    const held = { 'cache-control': 'no-cache', etag: '"i"', 'content-type': 'image/svg+xml' };
+    const held = {
+      'cache-control': 's-maxage=600, no-cache',
+      etag: '"i"',
+      'content-type': 'image/svg+xml',
+    };
     const body = '<svg xmlns="http://www.w3.org/2000/svg" width="1" height="1"/>';
     return headers['if-none-match'] === '"i"'
       ? { status: 304, headers: held }
@@ -95,7 +99,7 @@ test('the request for an uncached video keeps its Range, also if it is redirecte
 
 test('a form POST that is redirected invalidates the cached page', async () => {
   const said = ['one'];
-  const html = { 'content-type': 'text/html', 'cache-control': 'max-age=600' };
+  const html = { 'content-type': 'text/html', 'cache-control': 'public, max-age=600' };
   const answer = ({ method }, pathname) => {
     if (method === 'POST') {
       said.push('two');

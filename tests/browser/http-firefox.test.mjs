@@ -96,7 +96,7 @@ test('Firefox: a body that is cut because the worker stops fails visibly', async
   site.isDown = false;
   site.answer = (request, response, pathname) => {
     if (pathname !== '/first/long') return false;
-    response.writeHead(200, { 'cache-control': 'max-age=600', 'content-length': 1e9 });
+    response.writeHead(200, { 'cache-control': 'public, max-age=600', 'content-length': 1e9 });
     // The body never ends, so only the end of the worker can settle its reader.
     const timer = setInterval(() => response.write(Buffer.alloc(1_000)), 100);
     response.on('close', () => clearInterval(timer));

@@ -114,7 +114,7 @@ const project = await makeProject('http-kill-at-each-call', {
 const server = await serve(project, (pathname) => {
   if (!pathname.startsWith('/data/')) return undefined;
   const name = pathname.slice('/data/'.length);
-  const headers = { 'cache-control': 'max-age=600', etag: '"e"', 'x-head': `${version}` };
+  const headers = { 'cache-control': 'public, max-age=600', etag: '"e"', 'x-head': `${version}` };
   return version === 304
     ? { status: 304, headers, body: '' }
     : { headers: { ...headers, 'cache-tag': name }, body: bodyOf(name, version) };

@@ -70,7 +70,7 @@ test(`${KILLS} kills cause no corrupt or expired response`, async () => {
   const chance = new Random(seed);
   site.answer = (_, response, pathname) => {
     if (!/^\/(data|first)\//.test(pathname)) return false;
-    response.writeHead(200, { 'cache-control': `max-age=${LIFE_MS / 1000}` });
+    response.writeHead(200, { 'cache-control': `public, max-age=${LIFE_MS / 1000}` });
     response.end(makeBody(pathname, chance));
     return true;
   };

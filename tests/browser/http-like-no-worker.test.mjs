@@ -30,7 +30,7 @@ const serve = (t, files) =>
   startOrigin(t, (_, response, { pathname }) => {
     const file = files[pathname];
     const type = TYPES[pathname.split('.').at(-1)] ?? 'text/html';
-    const control = { 'cache-control': 'public' };
+    const control = { 'cache-control': 's-maxage=600' };
     const headers = { ...control, 'content-type': type, 'access-control-allow-origin': '*' };
     if (file?.to) reply(response, { ...headers, location: file.to }, '', 302);
     else reply(response, headers, file ?? 'not found', file === undefined ? 404 : 200);

@@ -302,6 +302,7 @@ test('an update removes the copies of its old pages that routes have stored', as
   const site = await visit(t);
   await site.install(version(1));
   site.files['/'] = site.files['/index.html'];
+  site.headers = { 'cache-control': 's-maxage=600' };
   await site.open('/?source=pwa');
   await site.call('settled');
   await site.install(version(2));

@@ -38,7 +38,7 @@ const WITHOUT_USERS = `{
 }`;
 await write(unaware, { 'sw.js': WITHOUT_USERS + (await readFile(path.join(unaware, 'sw.js'))) });
 /** That worker stores this response, although it is Ada's. */
-const MISLABELLED = '/api/a?cache-control=public';
+const MISLABELLED = '/api/a?cache-control=s-maxage=60';
 const custom = path.join(project, 'custom');
 await write(custom, {
   ...FILES,
@@ -109,32 +109,53 @@ const isStored = (tab, text) =>
   }, text);
 
 const MODIFIED = new Date(0).toUTCString();
-/** The headers of a response, and whether it is stored without a user. */
+const LATER = new Date(4e12).toUTCString();
+/** The headers of a response, and whether it is stored before any `setUser`, and for a guest. */
 const WITHOUT_USER = [
-  [{}, false],
-  [{ 'cache-control': 'no-cache', etag: '"1"' }, false],
-  [{ 'cache-control': 'max-age=0' }, false],
-  [{ expires: '-1' }, false],
-  [{ expires: '0' }, false],
-  [{ 'cache-control': 'private, no-cache', 'last-modified': MODIFIED }, false],
-  [{ 'cache-control': 'public, no-cache', vary: 'Accept, Cookie' }, false],
-  [{ 'cache-control': 'public, no-cache' }, true],
-  [{ 'cache-control': 's-maxage=60, no-cache' }, true],
-  [{ 'cache-control': 'no-cache', expires: new Date(4e12).toUTCString() }, true],
-  [{ 'cache-control': 'no-cache', 'last-modified': MODIFIED }, true],
+  [{}, false, false],
+  [{ 'cache-control': 'no-cache', etag: '"1"' }, false, false],
+  [{ 'cache-control': 'max-age=0' }, false, false],
+  [{ expires: '-1' }, false, false],
+  [{ expires: '0' }, false, false],
+  [{ 'cache-control': 'private, no-cache', 'last-modified': MODIFIED }, false, false],
+  [{ 'cache-control': 'private, no-cache, s-maxage=60' }, false, false],
+  [{ 'cache-control': 'public, no-cache, max-age=60', vary: 'Accept, Cookie' }, false, false],
+  [{ 'cache-control': 'public, no-cache' }, false, true],
+  [{ 'cache-control': 'public, max-age=0', 'last-modified': MODIFIED }, false, true],
+  [{ 'cache-control': 'public, max-age=0', expires: LATER }, false, true],
+  [{ 'cache-control': 'public, no-cache', expires: LATER, date: LATER }, false, true],
+  [{ 'cache-control': 'public, no-cache, max-age=60, s-maxage=0' }, false, true],
+  [{ 'cache-control': 'no-cache, max-age=60' }, false, true],
+  [{ 'cache-control': 'no-cache', expires: LATER }, false, true],
+  [{ 'cache-control': 'no-cache', 'last-modified': MODIFIED }, false, true],
+  [{ 'cache-control': 's-maxage=60, no-cache' }, true, true],
+  [{ 'cache-control': 'Public, no-cache, Max-Age=60' }, true, true],
+  [{ 'cache-control': 'public, no-cache', expires: LATER }, true, true],
 ];
 
 for (const [kind, folder] of Object.entries({ generated, custom })) {
   describe(`a ${kind} worker`, () => {
-    test('without a user, a route stores only what a CDN would', async (t) => {
-      const { get, offline } = await visit(t, folder);
-      for (const [headers, isKept] of WITHOUT_USER) {
-        const url = `/api/a?${new URLSearchParams(headers)}`;
-        assert.equal(await get(url), 'Ada');
-        assert.equal(await offline(url), isKept ? 'Ada' : 'failed', JSON.stringify(headers));
+    test('before setUser, a route stores what is for everybody; for a guest, what a CDN would', async (t) => {
+      const { tab, get, offline, setUser } = await visit(t, folder);
+      for (const isGuest of [false, true]) {
+        if (isGuest) await setUser(null);
+        for (const [headers, ...areKept] of WITHOUT_USER) {
+          const url = `/api/a?${new URLSearchParams(headers)}`;
+          const expected = areKept[Number(isGuest)] ? 'Ada' : 'failed';
+          assert.equal(await get(url), 'Ada');
+          assert.equal(await offline(url), expected, JSON.stringify([headers, { isGuest }]));
+        }
+        await get('/api/guest', { credentials: 'omit' });
+        assert.equal(await offline('/api/guest', { credentials: 'omit' }), 'Ada');
+        // The text is no picture, which a worker cannot tell.
+        await tab.evaluate(() =>
+          Object.assign(new Image(), { src: '/api/avatar' })
+            .decode()
+            .catch(() => undefined),
+        );
+        if (isGuest) await until('it is stored', () => isStored(tab, 'Ada at /api/avatar'));
+        assert.equal(await offline('/api/avatar'), isGuest ? 'Ada' : 'failed');
       }
-      await get('/api/guest', { credentials: 'omit' });
-      assert.equal(await offline('/api/guest', { credentials: 'omit' }), 'Ada');
     });
 
     test('another id or null removes the responses, and no precached file', async (t) => {

@@ -49,7 +49,7 @@ async function deploy(t, files, { code, ...options }, special = {}) {
   const origin = await startOrigin(t, async (request, response, { pathname }) => {
     const name = pathname === '/' ? '/index.html' : pathname;
     response.setHeader('content-type', TYPES[path.extname(name)] ?? 'text/html');
-    response.setHeader('cache-control', 'public, no-cache');
+    response.setHeader('cache-control', 's-maxage=600, no-cache');
     if (special[name] !== undefined) return special[name](response, request);
     const body = await readFile(path.join(folder, name)).catch(() => undefined);
     reply(response, {}, body ?? pageOf('not found'), body ? 200 : 404);

@@ -114,7 +114,7 @@ test('concurrent fetches of two tabs share one request', () =>
     site.answer = async (_, response, pathname) => {
       if (pathname !== '/data/once') return false;
       await isAnswered;
-      response.writeHead(200, { 'cache-control': 'max-age=3600' });
+      response.writeHead(200, { 'cache-control': 'public, max-age=3600' });
       response.end('once');
       return true;
     };
@@ -192,7 +192,7 @@ test('a renewed API key keeps the offline data of a browser', () =>
   }));
 
 /** Without a user, a route stores only such responses. */
-const PUBLIC = { 'cache-control': 'public' };
+const PUBLIC = { 'cache-control': 's-maxage=600' };
 
 test('a Range request, as for a video, is served from the stored body', () =>
   visit(async (page) => {
@@ -329,7 +329,7 @@ for (const way of ['by channel and journal', 'by the journal alone']) {
       const isBegun = new Promise((resolve) => {
         site.answer = (_, response, pathname) => {
           if (pathname !== '/data/slow') return false;
-          response.writeHead(200, { 'cache-control': 'max-age=3600' });
+          response.writeHead(200, { 'cache-control': 'public, max-age=3600' });
           response.write('half');
           finish = () => response.end('whole');
           resolve();

@@ -154,8 +154,8 @@ document.title = asked.map((it) => it.headers.get('cache-status')).join();\n`;
   const dist = await buildApp('offline', 'sw.js', 'sw.js', false);
   const index = await readFile(path.join(dist, 'index.html'));
   const html = { body: index, headers: { 'content-type': 'text/html' } };
-  const api = { body: 'high water', headers: { 'cache-control': 'max-age=60' } };
-  const map = { headers: { 'cache-control': 'max-age=3600' } };
+  const api = { body: 'high water', headers: { 'cache-control': 'public, max-age=60' } };
+  const map = { headers: { 'cache-control': 'public, max-age=3600' } };
   const answers = { '/': html, [tides]: api, '/assets/map.txt': map };
   const site = await serve(dist, (name) => answers[name]);
   await visit(`${site.url}/`, async (shownPage) => {
@@ -222,7 +222,7 @@ test('a worker with tidecache/http/slim caches its wasm file, and responses', as
   const page = await openSite(t, {
     '/sw.js': { body: await bundle([code]) },
     '/http.wasm': { body: await readFile(path.join(project, 'node_modules/tidecache/http.wasm')) },
-    '/tides': { body: 'ebb', headers: { 'cache-control': 'max-age=86400' } },
+    '/tides': { body: 'ebb', headers: { 'cache-control': 'public, max-age=86400' } },
   });
   await install(page);
   assert.ok(await page.evaluate(async () => (await caches.match('/http.wasm')).ok));

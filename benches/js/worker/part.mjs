@@ -217,8 +217,8 @@ async function open(browser, app) {
   app.server = await serve(app.outDir, (pathname) => {
     app.reached?.add(pathname);
     const body = /^\/(data|api)\//.test(pathname) ? BODY : undefined;
-    // Without `public`, our routes store a response only after `setUser`.
-    const control = pathname.startsWith('/data/') ? 'public, no-cache' : 'no-cache';
+    // Without `s-maxage`, our routes store a response only after `setUser`.
+    const control = pathname.startsWith('/data/') ? 's-maxage=600, no-cache' : 'no-cache';
     return { body, headers: { 'cache-control': control } };
   });
   app.page = await browser.newPage();

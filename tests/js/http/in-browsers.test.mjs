@@ -4,6 +4,7 @@ import assert from 'node:assert/strict';
 import '../../lib/untracked.mjs';
 import { Browser } from '../../lib/caches/fake-browser.mjs';
 import { load } from '../../lib/package.mjs';
+import { loadSource } from '../../lib/source.mjs';
 import { elapse, virtualTest as test } from '../../lib/time/virtual-time.mjs';
 
 // Scripts cannot read the cookies of a request.
@@ -16,6 +17,7 @@ globalThis.Request = class extends Request {
 
 const { CacheFirst, createCache, HttpSemantics, NetworkFirst, StaleWhileRevalidate } =
   await load('tidecache/http');
+const { setUser } = await loadSource('http/worker/set-user.ts');
 
 const PAGE = 'http://origin.test/page';
 const navigation = () => Object.defineProperty(new Request(PAGE), 'mode', { value: 'navigate' });
@@ -137,7 +139,8 @@ function actAsWorker(t) {
 
 test("a refresh sends the page's own request, since a copy has no destination", async (t) => {
   actAsWorker(t);
-  const { get, requests } = setUp(new StaleWhileRevalidate());
+  const answer = (count) => new Response(count, { headers: { 'cache-control': 's-maxage=60' } });
+  const { get, requests } = setUp(new StaleWhileRevalidate(), { answer });
   const image = () =>
     Object.defineProperty(new Request(PAGE, { referrer: PAGE }), 'destination', { value: 'image' });
   await get(image());
@@ -146,6 +149,20 @@ test("a refresh sends the page's own request, since a copy has no destination", 
     requests.map(({ destination }) => destination),
     ['image', 'image'],
   );
+});
+
+test('a refusal advises setUser only if the app has never called it', async (t) => {
+  actAsWorker(t);
+  const reasons = [];
+  const on = ({ type, reason }) => type === 'refused' && reasons.push(reason);
+  const { get } = setUp(new CacheFirst(), { on });
+  navigator.serviceWorker = { getRegistrations: async () => [] };
+  await get();
+  await setUser(null);
+  await get();
+  assert.match(reasons[0], /call setUser .*'everybody'.* public with a max-age/);
+  assert.match(reasons[1], /nobody is signed in.* public/);
+  assert.doesNotMatch(reasons[1], /setUser/);
 });
 
 test('a redirected file of unknown length may take minutes to precache', async (t) => {

@@ -103,7 +103,7 @@ export async function startHttpSite(name) {
       response.end(body);
       return;
     }
-    const headers = { 'content-type': 'text/plain', 'cache-control': 'max-age=600' };
+    const headers = { 'content-type': 'text/plain', 'cache-control': 'public, max-age=600' };
     response.writeHead(200, headers);
     response.end(`${pathname} ${site.asked.length}`);
   };

@@ -22,6 +22,10 @@ addEventListener('message', (event) => {
   event.waitUntil(cache.settled().then(() => event.ports[0].postMessage('settled')));
 });`;
 
+/** Before any call of `setUser`, routes would store only what the servers mark as public. */
+const AS_GUEST = `import { setUser } from 'tidecache/register';
+globalThis.named = setUser(null);`;
+
 /** The HTTP cache of Chromium, without a worker. */
 export async function chromiumCache(t, { relay }) {
   const page = await openPage(t, await startChromium(), relay);
@@ -38,6 +42,8 @@ async function withWorker(t, browser, { project, relay }) {
   const page = await openPage(t, browser, relay);
   relay.pages.set('/worker.js', await bundle(project, WORKER, 'browser'));
   await page.evaluate(installWorker);
+  await page.evaluate(await bundle(project, AS_GUEST, 'browser'));
+  await page.evaluate(() => globalThis.named);
   return () => ({
     async ask(url, init) {
       const answer = await askIn(page, url, init);

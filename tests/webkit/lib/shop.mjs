@@ -16,7 +16,7 @@ import { register } from './app.mjs';
 /** Half of each download. It is more than browsers read for MIME sniffing. */
 export const HALF = 'a'.repeat(50_000);
 
-const HTML = { 'content-type': 'text/html', 'cache-control': 'public, no-cache' };
+const HTML = { 'content-type': 'text/html', 'cache-control': 's-maxage=600, no-cache' };
 
 /** Returns a page that reports its title when it has loaded. */
 const pageOf = (title) => `<!doctype html><html><head><link rel="icon" href="data:,">
@@ -70,7 +70,7 @@ export async function visitShop(t, tab, folder) {
     } else if (searchParams.has('file')) {
       response.writeHead(200, {
         'content-type': 'application/zip',
-        'cache-control': 'public',
+        'cache-control': 's-maxage=600',
         'content-disposition': `attachment; filename=${searchParams.get('file')}`,
         ...Object.fromEntries(searchParams),
       });
