@@ -4,13 +4,14 @@ import { after, describe, test } from 'node:test';
 import { makeProject } from '../lib/projects/project.mjs';
 import { longer, seeds } from '../lib/random.mjs';
 import { BROWSERS, buildSite } from './lib/session-site.mjs';
-import { walkSite } from './lib/walk-site.mjs';
+import { walkSite, WITHOUT_ROUTES } from './lib/walk-site.mjs';
 
 const project = await makeProject('worker-walk');
-const routes = [{ match: '/api/orders', strategy: 'CacheFirst' }];
+const routes = [{ match: '/api/*', strategy: 'CacheFirst' }];
+const options = (version) => (version === WITHOUT_ROUTES ? {} : { routes });
 const builds = {
-  plugin: await buildSite(project, 'plugin', { options: { routes } }),
-  command: await buildSite(project, 'command'),
+  plugin: await buildSite(project, 'plugin', { options }),
+  command: await buildSite(project, 'command', { options }),
   none: await buildSite(project, 'none'),
 };
 
@@ -20,9 +21,12 @@ for (const name of longer(['Chromium'], ['Chromium', 'Firefox'])) {
     after(async () => (await started)?.close());
     for (const seed of seeds(2)) {
       const maker = seed % 2 === 0 ? 'command' : 'plugin';
-      test(`${name}: walk ${seed}, with the worker of the ${maker}`, async (t) => {
-        const options = { sites: [builds[maker], builds.none], seed, rounds: longer(2, 6) };
-        await walkSite(t, await (started ??= BROWSERS[name]()), options);
+      const namesUsers = seed % 4 < 2;
+      const app = `the worker of the ${maker}, ${namesUsers ? 'with' : 'without'} setUser`;
+      test(`${name}: walk ${seed}, with ${app}`, async (t) => {
+        const sites = [builds[maker], builds.none];
+        const walk = { sites, seed, rounds: longer(2, 6), namesUsers };
+        await walkSite(t, await (started ??= BROWSERS[name]()), walk);
       });
     }
   });

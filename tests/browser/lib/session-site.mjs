@@ -17,6 +17,13 @@ export const VERSIONS = ['v1', 'v2', 'v3'];
 
 const TYPES = { '.html': 'text/html', '.js': 'text/javascript', '.json': 'application/json' };
 
+/** The `Cache-Control` of a user's data. Express sends the second one with each file. */
+const API = {
+  '/api/orders': 'private, no-cache',
+  '/api/invoice': 'public, max-age=0',
+  '/api/profile': 'no-cache',
+};
+
 const pageOf = (title, head = '') =>
   `<!doctype html><html><head><link rel="icon" href="data:,"><title>${title}</title>${head}</head>`;
 
@@ -27,12 +34,15 @@ const sourcesOf = (version) => ({
     version: '${version}',
     lazy: () => import('./lazy.js').then((one) => one.default),
     data: (cache) => fetch('/data.json', { cache }).then((response) => response.json()),
-    async orders() {
-      await setUser(await (await fetch('/api/me')).json());
-      return (await fetch('/api/orders')).json();
+    async orders(namesUsers = true) {
+      const get = async (url) => (await fetch(url)).json();
+      const user = await get('/me');
+      if (namesUsers) await setUser(user);
+      return Promise.all(['/api/orders', '/api/invoice', '/api/profile?of=' + user + '.'].map(get));
     },
   };`,
   'lazy.js': `export default '${version}';`,
+  'public/fixed.js': '// Each version has this file.',
   'public/data.json': `"${version}"`,
 });
 
@@ -43,7 +53,8 @@ const tellerOf = (version) => `addEventListener('message', ({ ports: [port] }) =
 
 /**
  * Builds each version, and resolves with its files by path. `maker` is `'plugin'`, `'command'` or
- * `'none'`. The command gets a second page. `library` replaces today's `tidecache/vite`.
+ * `'none'`. The command gets a second page. `library` replaces today's `tidecache/vite`. `options`
+ * may be a function of the version.
  */
 export async function buildSite(project, maker, { options, library, versions = VERSIONS } = {}) {
   const { serviceWorker, writeServiceWorker } =
@@ -53,11 +64,12 @@ export async function buildSite(project, maker, { options, library, versions = V
   const builds = {};
   for (const version of versions) {
     await write(root, sourcesOf(version));
-    const plugins = maker === 'plugin' ? [serviceWorker(options)] : [];
+    const own = typeof options === 'function' ? options(version) : options;
+    const plugins = maker === 'plugin' ? [serviceWorker(own)] : [];
     await build({ configFile: false, logLevel: 'error', plugins, root });
     if (maker === 'command') {
       await write(dist, { 'about.html': await readFile(path.join(dist, 'index.html')) });
-      await writeServiceWorker(dist, options);
+      await writeServiceWorker(dist, own);
     }
     builds[version] = {};
     for (const name of (await readdir(dist, { recursive: true })).filter(path.extname)) {
@@ -72,7 +84,7 @@ export async function buildSite(project, maker, { options, library, versions = V
 /**
  * Serves `host.files`, writes the user into each page, and sends index.html for unknown paths. The
  * sessions of `host.expired` lead to a sign-in form. `host.intercept` may answer first, and returns
- * whether it has. `host.asked` has the paths of the requests.
+ * whether it has. `host.asked` has the paths of the requests. All files get `host.headers`.
  */
 export async function startSessionHost(t, files) {
   const host = { files, expired: new Set(), asked: [], isDown: false };
@@ -82,9 +94,9 @@ export async function startSessionHost(t, files) {
     const user = /user=(\w+)/.exec(request.headers.cookie)?.[1];
     if (host.intercept?.({ pathname, searchParams, user }, response)) return undefined;
     const redirect = (location, more) => response.writeHead(302, { location, ...more }).end();
-    const send = (name, text) => {
+    const send = (name, text, control = 'private, no-cache') => {
       const type = TYPES[path.extname(name)];
-      response.writeHead(200, { 'content-type': type, 'cache-control': 'private, no-cache' });
+      response.writeHead(200, { 'content-type': type, 'cache-control': control, ...host.headers });
       response.end(text.replace('</head>', `<script>user = '${user ?? 'guest'}'</script></head>`));
     };
     if (pathname === '/auth/as') {
@@ -92,8 +104,9 @@ export async function startSessionHost(t, files) {
     }
     if (pathname === '/auth/form') return send('form.html', pageOf('form'));
     if (host.expired.has(user)) return redirect('/auth/form');
-    if (pathname === '/api/me') return send('me.json', JSON.stringify(user ?? null));
-    if (pathname === '/api/orders') return send('orders.json', `"orders of ${user ?? 'guest'}"`);
+    if (pathname === '/me') return send('me.json', JSON.stringify(user ?? null));
+    if (pathname in API) return send('api.json', `"data of ${user ?? 'guest'}."`, API[pathname]);
+    if (pathname === '/api/terms') return send('terms.json', '"terms"', 's-maxage=600, no-cache');
     if (pathname === '/admin') return send('admin.html', pageOf('admin'));
     const name = [pathname, `${pathname}.html`, '/index.html'].find((one) => one in host.files);
     return send(name, host.files[name]);
