@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
+import { longer } from '../../lib/random.mjs';
 import { until } from '../../lib/wait.mjs';
 
 const HTML = { 'content-type': 'text/html' };
@@ -22,7 +23,7 @@ async function follow(tab, origin, path, rel = '') {
  * the `Sec-Fetch-Site` of each. While `trouble` is set, that answers all but the other site.
  */
 async function visitNotes(visit, t, files) {
-  const site = { sites: [], control: 'public, no-cache', trouble: undefined };
+  const site = { sites: [], control: 's-maxage=600, no-cache', trouble: undefined };
   const intercept = ({ pathname, searchParams }, response) => {
     const { headers } = response.req;
     if (site.trouble && !headers.host.startsWith('localhost') && site.trouble(response, pathname)) {
@@ -54,7 +55,7 @@ async function storedNotes() {
 /** Declares the tests. Each of `builds` has the files of its versions, as `buildSite` makes them. */
 export function testForeignLinks(visit, { plugin, offline, routed, custom }) {
   test("another site's link reaches the host once and as cross-site, with any worker", async (t) => {
-    for (const builds of [plugin, offline, routed, custom]) {
+    for (const builds of [plugin, routed, ...longer([], [offline, custom])]) {
       const { tab, sites, fromOutside } = await visitNotes(visit, t, builds.v1);
       await tab.go('/notes/1');
       await fromOutside('/notes/2#top');
@@ -91,8 +92,47 @@ export function testForeignLinks(visit, { plugin, offline, routed, custom }) {
     assert.equal((await fromOutside('/')).version, 'v1');
   });
 
+  test('a reload and Back keep the state of a page that a link has opened', async (t) => {
+    const { tab, fromOutside } = await visitNotes(visit, t, plugin.v1);
+    await fromOutside('/orders/7');
+    // The lock and the listener keep the page out of the back-forward cache.
+    const keep = () => {
+      history.replaceState('kept', '');
+      void navigator.locks.request('held', () => new Promise(() => {}));
+      addEventListener('unload', () => {});
+    };
+    await tab.page.evaluate(keep);
+    await tab.go();
+    assert.equal(await tab.page.evaluate(() => history.state), 'kept');
+    await tab.page.evaluate(keep);
+    await tab.go('/admin');
+    await tab.page.evaluate(() => void setTimeout(() => history.back()));
+    const readState = () =>
+      tab.page.evaluate(() => globalThis.app && [history.state]).catch(() => {});
+    assert.deepEqual(await until('the app is back', readState), ['kept']);
+  });
+
+  test("another site's link meets no old page of the browser, and no changed cookie", async (t) => {
+    const site = await visitNotes(visit, t, plugin.v2);
+    site.trouble = (response, pathname) =>
+      pathname === '/orders/7' &&
+      response
+        .writeHead(200, { ...HTML, 'cache-control': 'max-age=999' })
+        .end(plugin.v1['/index.html']);
+    await site.tab.go('/orders/7');
+    site.trouble = undefined;
+    assert.equal((await site.fromOutside('/orders/7')).version, 'v2');
+    site.trouble = (response, pathname) =>
+      pathname === '/tidecache' && response.writeHead(401, { 'set-cookie': 'state=new' }).end();
+    await site.fromOutside('/notes/1');
+    assert.deepEqual(
+      [site.sites, await site.tab.page.evaluate(() => document.cookie)],
+      [['cross-site'], ''],
+    );
+  });
+
   test("a route stores the page of another site's link, until the host forbids that", async (t) => {
-    for (const builds of [routed, custom]) {
+    for (const builds of [custom, ...longer([], [routed])]) {
       const site = await visitNotes(visit, t, builds.v1);
       const { tab, fromOutside } = site;
       const isStored = (titles) => async () => (await tab.page.evaluate(storedNotes)) === titles;

@@ -22,6 +22,7 @@ export function policyCheck(
     // Some servers refuse `HEAD`.
     for (const method of ['HEAD', 'GET']) {
       const response = await ask(new Request(url, { method, cache: 'no-store' }));
+      await response.body?.cancel();
       if (response.ok) {
         return policiesOf(response) !== policies;
       }

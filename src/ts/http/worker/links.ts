@@ -6,7 +6,7 @@
  * a navigation that the worker leaves alone is sent as it is. But the worker has to decide that at
  * once, and cannot know whether the host is up. So:
  *
- * 1. The worker requests another URL of the host. If that fails, it answers as it does offline.
+ * 1. The worker requests another URL of the host. If that fails, it goes on as usual.
  * 2. It redirects the navigation to its own URL, and leaves the next event to the browser.
  *
  * The link itself is sent once, as a one-time link needs. That rules WebKit out, which has already
@@ -21,16 +21,19 @@ import type { RouteCall } from '../rules/types.js';
 import { hasQuery, type PrecacheList } from '../storage/precache-list.js';
 import type { WorkerEvent } from './worker-scope.js';
 
+/** How long the browser has to follow the redirect. If it is later, it is redirected again. */
+const FOLLOW_MS = 3_000;
+
 /** Called with the event that is left to the browser. */
 type OnLeft = (event: WorkerEvent) => unknown;
 
 /** The links of one `fetch` listener. */
 export class Links {
-  /** The ids of the pages that may be of another build. They need the host's files. */
+  /** The ids of the pages that may be of another build. They need the host's unhashed files. */
   readonly newerPages = new Set<string>();
   readonly #list: PrecacheList;
   /** The navigations that have been redirected, by their URL. */
-  readonly #redirected = new Map<string, OnLeft | undefined>();
+  readonly #redirected = new Map<string, OnLeft>();
 
   constructor(list: PrecacheList) {
     this.#list = list;
@@ -39,6 +42,7 @@ export class Links {
   /**
    * Whether a request may be another site's link that Firefox would send as the site's own. A
    * precached URL does not count: the worker requests it anyway, so it cannot trigger an action.
+   * Nor does a reload or Back, which would lose its `history.state` and scroll position.
    */
   mayBeForeign({ request, url }: RouteCall): boolean {
     return (
@@ -46,18 +50,21 @@ export class Links {
       request.method === 'GET' &&
       navigator.userAgent.includes('Firefox/') &&
       !request.referrer.startsWith(`${location.origin}/`) &&
+      request.cache === 'default' &&
       (hasQuery(url) || !this.#list.findSimilar(request))
     );
   }
 
   /** Returns the response that makes the browser send a navigation itself. */
-  handBack({ url }: Request, onLeft?: OnLeft): Response {
+  handBack({ url }: Request, onLeft: OnLeft): Response {
     this.#redirected.set(url, onLeft);
+    // The response is dropped if the worker has answered meanwhile.
+    setTimeout(() => this.#redirected.delete(url), FOLLOW_MS);
     return Response.redirect(url);
   }
 
   /** Takes an event if it follows {@link handBack}. The listener must then leave it alone. */
-  take(event: WorkerEvent): boolean {
+  takeEvent(event: WorkerEvent): boolean {
     const { url } = event.request;
     this.#redirected.get(url)?.(event);
     return this.#redirected.delete(url);

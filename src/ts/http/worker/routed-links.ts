@@ -68,7 +68,7 @@ export function answerLink(
   });
 }
 
-/** Resolves with whether the worker sends a link itself after all. Rejects if the host is down. */
+/** Resolves with whether the worker sends a link itself after all. */
 async function isPassedOn(request: Request, isAnswered: () => boolean): Promise<boolean> {
   // The browser would show its copy, which may be outdated or the last user's. A host that allows
   // such reuse does not act on the URL.
@@ -77,9 +77,9 @@ async function isPassedOn(request: Request, isAnswered: () => boolean): Promise<
   if (copy?.ok && isReusable(copy.headers)) {
     return true;
   }
-  const { status } = await askForSignOfLife();
+  const sign = await askForSignOfLife().catch(() => undefined);
   // A bookmark still refreshes a stored page, and gets it in place of a server error.
-  return !request.referrer && (isAnswered() || status >= 500);
+  return !sign || (!request.referrer && (isAnswered() || sign.status >= 500));
 }
 
 /** Resolves with the page that the browser has loaded for a link. */
