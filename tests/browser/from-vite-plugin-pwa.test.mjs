@@ -12,6 +12,7 @@ import { startFullChromium } from '../lib/browsers/browsers.mjs';
 import { untilControlled, untilInPage } from '../lib/browsers/page-waits.mjs';
 import { findUpdate, startStaticHost } from '../lib/browsers/static-host.mjs';
 import { inRoot, makeProject, write } from '../lib/projects/project.mjs';
+import { longer } from '../lib/random.mjs';
 import { until } from '../lib/wait.mjs';
 
 const inNeighbours = (name) => inRoot('target/adapters/node_modules', name);
@@ -65,6 +66,9 @@ const usual = () => ({
   },
   devOptions: { enabled: false, navigateFallback: 'index.html', type: 'module' },
 });
+
+/** Workbox spends seconds on compiling and minifying its worker, so CI leaves that out. */
+const QUICKLY = longer({ mode: 'development', babelPresetEnvTargets: ['chrome >= 120'] }, {});
 
 const buildInto = (site, plugin) => {
   const config = { base: BASE, configFile: false, logLevel: 'silent', plugins: [plugin], root };
@@ -129,7 +133,7 @@ const cacheNames = (tab) => tab.evaluate(() => caches.keys());
 
 test('an app moves over by the errors, stays installable, and keeps its visitors', async (t) => {
   const [before, after] = ['before', 'after'].map((name) => path.join(root, name));
-  await buildInto(before, VitePWA(usual()));
+  await buildInto(before, VitePWA({ ...usual(), workbox: { ...usual().workbox, ...QUICKLY } }));
   await moveOver(after);
   const manifestOf = (site) => readFile(path.join(site, BASE, 'manifest.webmanifest'), 'utf8');
   assert.equal(await manifestOf(after), await manifestOf(before));

@@ -6,7 +6,11 @@ export const plugins: { name: string }[] = [
   serviceWorker(),
   serviceWorker({ appShell: { url: '/index.html', except: ['/auth/*', /admin/] }, remove: false }),
   serviceWorker({ include: '**/*.js', exclude: ['a/**', /\.mp4$/], maxFileBytes: '5MB' }),
+  serviceWorker({ manifest: { name: 'Harbours', icons: [{ src: 'icon.png', sizes: '512x512' }] } }),
+  serviceWorker({ routes: [{ destination: ['image', 'font'], strategy: 'CacheFirst' }] }),
 ];
+// @ts-expect-error: there is no such destination.
+serviceWorker({ routes: [{ destination: 'img', strategy: 'CacheFirst' }] });
 // @ts-expect-error: there is no such unit.
 serviceWorker({ maxFileBytes: '5 megs' });
 
@@ -15,6 +19,7 @@ export const signedIn: Promise<void>[] = [setUser('ada'), setUser(7), setUser(nu
 void setUser({ id: 7 });
 
 watchUpdates((apply) => Math.random() > 0.5 && apply());
+watchUpdates(undefined, { onOfflineReady: () => undefined });
 export const registration: Promise<Registration | undefined> = register('/sw.js', {
   onUpdate: async (apply) => apply(),
   type: 'module',

@@ -46,7 +46,9 @@ const WORKBOX: Table = {
   navigateFallbackAllowlist: `list the other paths in appShell: { url, except }; ${WHOLE_URL}`,
   navigateFallbackDenylist: (_, { navigateFallback = 'index.html' }) =>
     `write appShell: { url: ${code(navigateFallback)}, except: [...] }; ${WHOLE_URL}`,
-  runtimeCaching: "write routes: [...], and call setUser of 'tidecache/register' in the page",
+  runtimeCaching:
+    "write routes: [...], and call setUser(user?.id ?? null) of 'tidecache/register' when the " +
+    "page starts and the user changes; without accounts, setUser('everybody')",
   skipWaiting: flag('autoUpdate: true, which also reloads the tabs'),
   sourcemap: UNNEEDED,
   swDest: (value) => renamed('fileName')(String(value).split(/[\\/]/).pop()),
@@ -62,7 +64,7 @@ const PLUGIN: Table = {
   filename: (value) =>
     `${renamed('fileName')(String(value).replace(/\.ts$/, '.js'))}, where returning visitors ` +
     'look for the new worker',
-  includeAssets: 'remove it; all built files are precached, unless you set include or exclude',
+  includeAssets: 'remove it; all built files are precached. If you set include, add these there',
   includeManifestIcons: (value) => (value ? UNNEEDED : 'name the icons in exclude'),
   injectManifest: "pass your worker's file as source, such as source: 'src/sw.js'",
   injectRegister: (value) =>
@@ -109,7 +111,7 @@ const ROUTE: Table = {
   backgroundSync: OWN_WORKER,
   broadcastUpdate: OWN_WORKER,
   cacheableResponse:
-    'remove it; status 200 is stored. For status 0, as from a CDN of fonts or images, write ' +
+    'remove it; status 200 is stored. Only for the fonts or images of another origin, write ' +
     "fetchOptions: { mode: 'cors', credentials: 'omit' } if that server allows CORS, or else " +
     "opaque: { maxEntries: 50, bytes: '1MB' }",
   expiration: 'move maxEntries and maxAgeSeconds into the route itself, and remove the rest',

@@ -11,15 +11,27 @@ import { refuseWorkboxRoute } from './migration.js';
 /** Stands for the site's origin, which a build does not know. */
 export const ORIGIN = 'https://x.invalid';
 
-/** The values of `request.destination` that a worker can see. */
-const DESTINATIONS = [
-  ...(['image', 'font', 'script', 'style', 'audio', 'video', 'track', 'document'] as const),
-  ...(['iframe', 'frame', 'worker', 'sharedworker', 'audioworklet', 'paintworklet'] as const),
-  ...(['json', 'text', 'manifest', 'xslt', ''] as const),
-];
-
-/** What a request is for, as in `request.destination`. */
-type Destination = (typeof DESTINATIONS)[number];
+/** What a request is for: the values of `request.destination` that a worker can see. */
+type Destination =
+  | 'image'
+  | 'font'
+  | 'script'
+  | 'style'
+  | 'audio'
+  | 'video'
+  | 'track'
+  | 'document'
+  | 'iframe'
+  | 'frame'
+  | 'worker'
+  | 'sharedworker'
+  | 'audioworklet'
+  | 'paintworklet'
+  | 'json'
+  | 'text'
+  | 'manifest'
+  | 'xslt'
+  | '';
 
 /**
  * A route of a generated worker, with the options of its strategy. A function as `match`, plugins
@@ -66,6 +78,11 @@ const STRATEGIES: readonly WorkerRoute['strategy'][] = [
   'NetworkFirst',
   'NetworkOnly',
   'StaleWhileRevalidate',
+];
+const DESTINATIONS: readonly string[] = [
+  ...['image', 'font', 'script', 'style', 'audio', 'video', 'track', 'document', 'iframe', 'frame'],
+  ...['worker', 'sharedworker', 'audioworklet', 'paintworklet', 'json', 'text', 'manifest', 'xslt'],
+  '',
 ];
 /** The options of `fetch` that are data and fit every request. */
 const FETCH_NAMES = [
