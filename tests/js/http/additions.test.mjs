@@ -153,6 +153,17 @@ for (const [name, network] of Object.entries(WITHOUT_USERS)) {
   });
 }
 
+test('a path is the same if a client escapes more of it, as node-fetch 2 does', async (t) => {
+  const at = "/O'Brien|1";
+  const escaping = (url, options) =>
+    byNodeHttp(url.replace("'", '%27').replace('|', '%7C'), options);
+  const plain = await setUp(t, ({ url }) => escaping(url), { at });
+  assert.equal(await plain.answers('ada', 'bob'), 'guest guest, 1');
+  const inQueue = AsyncLocalStorage.snapshot();
+  const queueing = withToken('x-jwt', (...given) => inQueue(escaping, ...given));
+  assert.equal(await (await setUp(t, queueing, { at })).answers('ada', 'bob'), 'ada bob, 2');
+});
+
 test('cache.fetch keeps its hits if the wrapped function retries, or asks others', async (t) => {
   const other = await startApi(t);
   const { answers } = await setUp(t, async (request) => {

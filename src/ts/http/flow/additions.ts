@@ -25,7 +25,7 @@ import type { HttpConfig, StrategyConfig } from '../storage/options.js';
 import { ORDER, type StoredRecord } from '../storage/record.js';
 import type { CacheState } from './cache-state.js';
 import type { Answer, Network } from './network.js';
-import { hidesRequests, parseUrl, Watch, type Sent } from './sent-requests.js';
+import { comparableUrl, hidesRequests, parseUrl, Watch, type Sent } from './sent-requests.js';
 
 /** The most keys and the most origins that a cache remembers. */
 const REMEMBERED_MAX = 1_000;
@@ -120,7 +120,7 @@ export function watched(exchange: Lookup, network: Network): Network {
     // The last line of a name wins, as that of `fetchOptions` does when the request is sent.
     const given = Object.fromEntries(headPairs(head.headers));
     const filter = state.config.appFilter!;
-    const url = new URL(head.url);
+    const url = comparableUrl(head.url);
     const watch = new Watch(request.method, url, (fields) => addedTo(given, fields, filter));
     const response = await watch.run(() => network(outgoing));
     // A mock may return anything.

@@ -267,10 +267,24 @@ function subscribe(): AsyncLocalStorage<Slot> | false {
   return storage;
 }
 
-/** Returns a URL, or `undefined` if it is invalid. The `URL` of an older jsdom lacks `parse`. */
+/** The characters of a path that `URL` may leave as they are, and that node-fetch 2 escapes. */
+const ESCAPED_BY_SOME = /['^|]/g;
+
+/** Returns a URL whose path is spelled the same, whichever client sends it. */
+export function comparableUrl(text: string): URL {
+  const url = new URL(text);
+  const escape = (it: string): string => `%${it.charCodeAt(0).toString(16).toUpperCase()}`;
+  const pathname = url.pathname.replace(ESCAPED_BY_SOME, escape);
+  if (pathname !== url.pathname) {
+    url.pathname = pathname;
+  }
+  return url;
+}
+
+/** Returns such a URL, or `undefined` if it is invalid. An older jsdom lacks `URL.parse`. */
 export function parseUrl(text: string): URL | undefined {
   try {
-    return text ? new URL(text) : undefined;
+    return text ? comparableUrl(text) : undefined;
   } catch {
     return undefined;
   }
