@@ -148,6 +148,25 @@ for (const [name, start] of Object.entries(SITES)) {
       assert.equal(await visits(get, { ...visitor('ada'), 'X-Key': ['a', 'b'] }), 'a,b,c,d');
     });
 
+    test('a HEAD request is cleaned, and an upgrade stays whole', async (t) => {
+      const cookies = [];
+      const before = (view) => cookies.push(view.header('cookie'));
+      const get = await start(t, { clean, before, page: () => 'a' });
+      await get('/', { cookie: 'a=1' }, 'HEAD');
+      await get('/', { cookie: 'a=1', upgrade: 'other' });
+      assert.deepEqual(cookies, [undefined, 'a=1']);
+    });
+
+    test("an Accept that is not a browser's stays, and so does a kept language", async (t) => {
+      const own = { ...clean, headers: ['accept-language'], languages: ['en'] };
+      const page = (view) => `${view.header('accept')},${view.header('accept-language')}`;
+      const get = await start(t, { clean: own, page });
+      assert.equal(
+        await visits(get, { accept: 'text/csv', 'accept-language': 'de' }),
+        'text/csv,de',
+      );
+    });
+
     test('a POST stays whole', async (t) => {
       const page = (view) => [view.url(), view.header('cookie'), view.header('dnt')].join();
       const get = await start(t, { clean, page });
@@ -223,10 +242,16 @@ test('Hono: a request is cleaned only if no other code has seen it', async (t) =
   const handler = (context) => context.text(context.req.header('cookie') ?? 'cleaned');
   const inner = () => new Hono().use(first()).get('*', handler);
   const { every } = need(`${HONO}/combine`);
+  const shared = first();
+  const signIn = (context, next) => {
+    context.req.raw = new Request(context.req.url, { headers: { cookie: 'other=1' } });
+    return next();
+  };
   for (const [expected, app] of [
     [true, new Hono().use('/b', pass).get('/a', first(), handler)],
     [true, new Hono().route('/', inner().onError(handler))],
     [false, new Hono().use(pass, first())],
+    [false, new Hono().use(shared, signIn, shared)],
     [false, new Hono().use(every(pass, first()))],
     [false, new Hono().use(every(pass, forHono.keepCookies(['session'])))],
   ]) {
@@ -266,6 +291,27 @@ for (const [name, first] of Object.entries(FILTERS)) {
     }
   });
 }
+
+test('Fastify: only the first cleanRequest applies, and none inside Express', async (t) => {
+  const appWith = (...lists) => {
+    const app = need('fastify')();
+    for (const cookies of lists) app.addHook('onRequest', forFastify.cleanRequest({ cookies }));
+    return app.get('/a', echo).ready();
+  };
+  const twice = await appWith(['other'], []);
+  assert.equal(await isCleanedBy(t, http.createServer(twice.routing).listen(0, HOST)), false);
+  const { routing } = await appWith([]);
+  assert.equal(await isCleanedBy(t, http.createServer(routing).listen(0, HOST)), true);
+  const outer = need('express')().use((request, response) => routing(request, response));
+  assert.equal(await isCleanedBy(t, outer.listen(0, HOST)), false);
+});
+
+test('Express: a mounted app cleans nothing, also without a server', async () => {
+  const express = need('express');
+  const app = express().use(express().use(forExpress.cleanRequest(clean), echo));
+  const event = { httpMethod: 'GET', path: '/', headers: { cookie: 'other=1' } };
+  assert.equal((await need('serverless-http')(app)(event, {})).body, 'other=1');
+});
 
 test("Fastify: cleanRequest works as a route's own hook, and keeps a rewritten query", async () => {
   for (const name of ['fastify', 'fastify4']) {
@@ -310,13 +356,17 @@ test('Express: morgan logs the removed headers, and survives a client that leave
 test("Hono: a copy keeps the request's signal and symbols, and cf without the place", async () => {
   const state = Symbol.for('astro.cookies');
   const leaving = new AbortController();
-  const request = new Request('http://shop.test/?gclid=1', { signal: leaving.signal });
+  const request = new Request('http://shop.test/?gclid=1', {
+    signal: leaving.signal,
+    redirect: 'manual',
+  });
   Object.assign(request, { [state]: 'kept', cf: { colo: 'FRA', country: 'DE', city: 'Kiel' } });
   let raw;
   const app = new Hono().use(forHono.cleanRequest({ ...clean, headers: ['cf-ipcountry'] }));
   await app.get('/', (context) => ((raw = context.req.raw), context.text('a'))).fetch(request);
   leaving.abort();
   assert.deepEqual([raw.url, raw[state], raw.signal.aborted], ['http://shop.test/', 'kept', true]);
+  assert.equal(raw.redirect, 'manual');
   assert.deepEqual({ ...raw.cf }, { colo: 'FRA', country: 'DE' });
   assert.throws(() => raw.cf.city, /headers: \['cf-ipcity'\]/);
 });
@@ -325,7 +375,8 @@ test("Hono: Netlify's context has only the listed cookies, and no place", async 
   const sent = { session: 'ada', cart: '1' };
   const context = { cookies: { get: (name) => sent[name] }, geo: { city: 'Kiel' }, ip: 'a' };
   const app = new Hono().use(forHono.cleanRequest(clean)).get('/', (it) => it.text('a'));
-  await app.request('/', { headers: { cookie: 'cart=1; session=ada' } }, { context });
+  await app.request('/?gclid=1', { headers: { cookie: 'cart=1; session=ada' } }, { context });
+  assert.equal(context.url.href, 'http://localhost/');
   assert.deepEqual(Object.keys(sent).map(context.cookies.get), ['ada', undefined]);
   assert.throws(() => context.geo, /headers: \['x-nf-geo'\]/);
 });

@@ -47,6 +47,12 @@ const COPIES = [
   (all) => Object.keys(all).map((name) => all[name] !== undefined && all[name]),
 ];
 
+/** What a stream reads, and the bodies for a phone and twice for a laptop. */
+const LATE_READS = [
+  ['a header', (view) => view.header('user-agent'), ['for phone', 'for laptop', 'for laptop!']],
+  ['the address', (view) => view.node.socket.remoteAddress && 'a', ['for a', 'for a', 'for a']],
+];
+
 for (const [name, start] of Object.entries(SITES)) {
   describe(name, () => {
     for (const [how, page] of Object.entries(READS)) {
@@ -63,6 +69,28 @@ for (const [name, start] of Object.entries(SITES)) {
         const [one, other] = ['a', 'b'].map((value) => ({ ...without, [field]: value }));
         assert.equal(await visits(get, without, one, other, one, without), 'none a b a! none!');
       }
+    });
+
+    test('a page varies by the address in Forwarded', async (t) => {
+      const get = await start(t, { page: (view) => view.header('forwarded') });
+      const [one, other] = ['for=a', 'for=b'].map((forwarded) => ({ forwarded }));
+      assert.equal(await visits(get, one, other, one), 'for=a for=b for=a!');
+    });
+
+    test('frozen headers count as read, since their reads cannot be seen', async (t) => {
+      const before = ({ node }) => Object.freeze(node.headers);
+      const get = await start(t, { before, page: ({ node }) => node.headers['user-agent'] });
+      assert.equal(await visits(get, PHONE, LAPTOP), 'phone laptop');
+    });
+
+    test('reading each of two headers is no copy', async (t) => {
+      const before = ({ node: { headers } }) => {
+        delete headers.connection;
+      };
+      const page = ({ node }) => Object.values(node.headers).find((it) => /^[a-z]+$/.test(it));
+      const get = await start(t, { before, page });
+      const [one, other] = ['phone', 'laptop'].map((it) => ({ 'user-agent': it }));
+      assert.equal(await visits(get, one, other), 'phone laptop');
     });
 
     test('asking whether a header is there counts as a read', async (t) => {
@@ -121,6 +149,21 @@ for (const [name, start] of Object.entries(SITES)) {
       assert.equal(await visits(await start(t, { page }), PHONE, LAPTOP), 'a a!');
     });
 
+    test('a search in rawHeaders reads only what it finds, also in the last place', async (t) => {
+      const before = ({ node: { headers, rawHeaders } }) => {
+        rawHeaders.push('X-Real-IP', (headers['x-real-ip'] = headers['user-agent']));
+      };
+      const searches = [
+        [(raw) => raw[raw.indexOf('X-Real-IP') + 1], 'phone laptop'],
+        [(raw) => raw[raw.findIndex((it) => it === 'accept') + 1], '*/* */*!'],
+        [(raw) => `${raw.indexOf('phone') >= 0}`, 'true false'],
+      ];
+      for (const [search, expected] of searches) {
+        const get = await start(t, { before, page: ({ node }) => search(node.rawHeaders) });
+        assert.equal(await visits(get, PHONE, LAPTOP), expected);
+      }
+    });
+
     test('the protocol and the host are no read of the address', async (t) => {
       const page = ({ native }) => [native.protocol, native.secure, native.hostname] && 'a';
       assert.equal(await visits(await start(t, { page }), PHONE, LAPTOP), 'a a!');
@@ -134,28 +177,30 @@ for (const [name, start] of Object.entries(SITES)) {
       assert.equal(lines.length, 8);
     });
 
-    test('a stream that reads the header after its head is not shared', async (t) => {
-      let headSeen;
-      async function* page(view) {
-        yield 'for ';
-        await headSeen;
-        yield view.header('user-agent');
-      }
-      const get = await start(t, { page });
-      const { port } = get.address;
-      const streamed = async (headers) => {
-        headSeen = gate();
-        const response = await fetch(`http://127.0.0.1:${port}/`, { headers });
-        headSeen.open();
-        const body = await response.text();
-        // The cache has settled after a further request.
-        await get('/', {}, 'OPTIONS');
-        return /;hit/.test(response.headers.get('cache-status')) ? `${body}!` : body;
-      };
-      const bodies = [];
-      for (const visitor of [PHONE, LAPTOP, LAPTOP]) bodies.push(await streamed(visitor));
-      assert.deepEqual(bodies, ['for phone', 'for laptop', 'for laptop!']);
-    });
+    for (const [what, read, expected] of LATE_READS) {
+      test(`a stream that reads ${what} after its head is not shared`, async (t) => {
+        let headSeen;
+        async function* page(view) {
+          yield 'for ';
+          await headSeen;
+          yield read(view);
+        }
+        const get = await start(t, { page });
+        const { port } = get.address;
+        const streamed = async (headers) => {
+          headSeen = gate();
+          const response = await fetch(`http://127.0.0.1:${port}/`, { headers });
+          headSeen.open();
+          const body = await response.text();
+          // The cache has settled after a further request.
+          await get('/', {}, 'OPTIONS');
+          return /;hit/.test(response.headers.get('cache-status')) ? `${body}!` : body;
+        };
+        const bodies = [];
+        for (const visitor of [PHONE, LAPTOP, LAPTOP]) bodies.push(await streamed(visitor));
+        assert.deepEqual(bodies, expected);
+      });
+    }
 
     test('the handler sees the headers as it would without the cache', async (t) => {
       const page = ({ node: { headers } }) => {
@@ -246,6 +291,21 @@ test('Hono: a cache around routeCache varies by what the handler of a hit had re
   assert.equal(await visits(get, PHONE, LAPTOP), 'phone! laptop');
 });
 
+test('Fastify: a cache around routeCache varies by what the handler of a hit had read', async (t) => {
+  const { responseCache, routeCache } = need('tidecache/fastify');
+  const cache = createCache({ shared: true, storage: 'memory' });
+  const app = await need('fastify')().register(responseCache, { cache });
+  app.get('/', { preHandler: routeCache(new TTLCache()) }, async (request, reply) => {
+    reply.headers(SHARED);
+    return request.headers['user-agent'];
+  });
+  await app.listen({ host: '127.0.0.1', port: 0 });
+  const get = await clientOf(t, app.server, cache);
+  await get('/', PHONE);
+  await cache.clear();
+  assert.equal(await visits(get, PHONE, LAPTOP), 'phone! laptop');
+});
+
 test("Hono: the address counts in the event of Lambda's adapter", async () => {
   const event = { headers: {}, requestContext: { http: { sourceIp: '10.0.0.1' } } };
   const cached = need('tidecache/hono').routeCache(new TTLCache(), { ttl: '1h' });
@@ -256,10 +316,11 @@ test("Hono: the address counts in the event of Lambda's adapter", async () => {
   assert.equal(headers.get('cache-status'), 'tidecache;fwd=miss;detail=reads-address');
 });
 
-test('Hono: the address counts on Netlify and Lambda@Edge, and so does the place', async () => {
+test('Hono: the address counts on Deno, Netlify and Lambda@Edge, and so does the place', async () => {
   const netlify = () => ({ context: { cookies: { get() {} }, geo: { city: 'Kiel' }, ip: 'a' } });
   const edge = () => ({ event: { Records: [{ cf: { request: { clientIp: 'a' } } }] } });
   for (const [env, read, said] of [
+    [{ remoteAddr: { hostname: 'a' } }, (it) => it.remoteAddr.hostname, 'detail=reads-address'],
     [netlify(), () => 'a', 'stored'],
     [netlify(), ({ context }) => context.ip, 'detail=reads-address'],
     [netlify(), ({ context }) => context.geo.city, 'detail=reads-address'],

@@ -46,11 +46,31 @@ export function interceptList(list: readonly string[], listener: ReadListener): 
       keys.push(String(at + 1));
     }
   }
-  if (hasWatched) {
+  if (hasWatched && Object.isExtensible(list)) {
     new FieldReads(list, keys, listener).start();
-    Reflect.defineProperty(list, INSPECT, { value: plainList, configurable: true });
+    Object.defineProperties(list, LIST_METHODS);
   }
 }
+
+/** Returns a method that searches a copy, so that it does not read the values that it passes. */
+function searching(method: 'indexOf' | 'findIndex'): PropertyDescriptor {
+  function value(this: readonly string[], ...given: unknown[]): number {
+    const copy = [...this];
+    const at = Reflect.apply(copy[method], copy, given) as number;
+    if (at % 2 === 1) {
+      // It has found a value, and not a name.
+      Reflect.get(this, at);
+    }
+    return at;
+  }
+  return { value, configurable: true, writable: true };
+}
+
+const LIST_METHODS = /* @__PURE__ */ (() => ({
+  indexOf: searching('indexOf'),
+  findIndex: searching('findIndex'),
+  [INSPECT]: { value: plainList, configurable: true },
+}))();
 
 /** Otherwise `console.log` would show `[Getter/Setter]` for each value. */
 function plainList(this: readonly string[]): string[] {

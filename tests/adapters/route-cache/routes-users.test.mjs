@@ -93,6 +93,24 @@ for (const [name, start] of Object.entries(ROUTE_SITES)) {
   });
 }
 
+test("user: earlier middleware's no-store keeps a request from its hit", async (t) => {
+  const before = ({ native, header }) => {
+    if (header('referer')) native.res.set('cache-control', 'no-store');
+  };
+  const get = await ROUTE_SITES['routeCache in Express'](t, { options: { user }, before, page });
+  assert.equal(await visits(get, ADA, ADA, { ...ADA, referer: 'a' }), 'ada ada! ada');
+});
+
+test('user: a later routeCache without the option takes it over', async (t) => {
+  const { routeCache } = need('tidecache/express');
+  const outer = routeCache(new TTLCache(), { user: ({ headers }) => headers.cookie });
+  const app = need('express')().use(outer, routeCache(new TTLCache(), { ttl: '1h' }));
+  app.use((request, response) => response.send(request.headers.cookie));
+  const get = await clientOf(t, app.listen(0, '127.0.0.1'));
+  assert.equal(await visits(get, ADA, BOB, ADA), 'session=ada session=bob session=ada!');
+  assert.equal((await get('/', BOB)).fields['cache-control'], 'private');
+});
+
 test('user: the key is the one of stored-formats.md', async (t) => {
   const cache = new TTLCache();
   const get = await ROUTE_SITES['routeCache in Express'](t, { cache, options: { user }, page });

@@ -66,7 +66,8 @@ const FORWARDED = ['signal', 'runtime', 'context', 'waitUntil', 'ip'];
  * Express, it does nothing and logs a warning. It does not notice a function around `app.fetch`, or
  * a `mount` outside Node. If such code reads a cookie that is then removed, that user's response is
  * shared with everybody. The same holds for a copy of the request in `env`, except on Node, AWS
- * Lambda, Netlify and Cloudflare Pages.
+ * Lambda, Netlify and Cloudflare Pages. The `next()` of the last two forwards the original request,
+ * so pass it `context.req.raw`.
  * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT` if `cookies` is missing or an option is wrong.
  */
 export function cleanRequest(
@@ -209,6 +210,9 @@ function cleanEnv(cleaner: Cleaner, { env, req }: HonoContext, original: Request
       enumerable: false,
       get: () => refuseRead(NETLIFY_GEO),
     });
+  }
+  if (raw.url !== original.url) {
+    Reflect.set(netlify, 'url', new URL(raw.url));
   }
   const { cookies } = netlify;
   const get = cookies.get.bind(cookies);
