@@ -241,7 +241,8 @@ export function warnOfFields(cache: string, names: readonly string[]): void {
 export function warnOfAddress(cache: string): void {
   warnOnce(
     `${cache} has not stored a response, because code after the cache has read the visitor's ` +
-      'address. Put loggers, rate limits and access checks before the cache. If the response ' +
-      "never depends on the address, pass ignoreHeaders: ['x-forwarded-for']",
+      'address. Put loggers, rate limits and access checks before the cache, and let them read ' +
+      'it before they pass the request on. If the response never depends on the address, pass ' +
+      "ignoreHeaders: ['x-forwarded-for']",
   );
 }
