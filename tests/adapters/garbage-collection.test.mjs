@@ -32,15 +32,17 @@ test('responseCache of Fastify stores a proxied body that a slow hook delays', a
 
 test('responseCache of Hono does not keep the env of a handler that never ends', async () => {
   const app = new Hono();
-  app.use(forHono.responseCache(app, newCache()));
+  app.use(forHono.responseCache(app, newCache())).get('/ready', (context) => context.text('a'));
   let env;
   app.get('/', (context) => {
     env = new WeakRef(context.env);
     return new Promise(() => {});
   });
-  void app.request('/', { headers: { 'cache-control': 'no-store' } }, {});
+  await app.request('/ready');
+  void app.request('/', {}, {});
   await until('the handler runs', () => env !== undefined);
   await untilCollected('the env', [env]);
+  assert.equal((await app.request('/ready')).status, 200);
 });
 
 for (const [method, headers] of [
