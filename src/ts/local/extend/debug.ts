@@ -18,7 +18,7 @@ const EXPLANATIONS: Record<SkipReason, string> = {
   cancelled: 'the loader was cancelled',
   overtaken: 'a second load of the key has taken its place',
   late: 'the refresh took longer than the entry lives',
-  undefined: 'the loader returned undefined; return null to cache a missing row',
+  undefined: 'the loader returned undefined; return null for a missing row, or see Cache-Status',
   skipped: 'the loader called skip()',
   shouldCache: 'shouldCache returned false',
   'too-large': 'the value is too large for maxWeight or for the backend',

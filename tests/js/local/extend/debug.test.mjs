@@ -47,7 +47,7 @@ everywhere('debug prints each step of a key, and neither a value nor an error', 
     'tidecache: users: miss "7"',
     'tidecache: users: load "7" took 5 ms',
     'tidecache: users: skip "7" (undefined): the loader returned undefined; ' +
-      'return null to cache a missing row',
+      'return null for a missing row, or see Cache-Status',
     'tidecache: users: miss "7"',
     'tidecache: users: load "7" failed after 12 ms',
   ]);
