@@ -297,13 +297,13 @@ test('Fastify: a cache around routeCache varies by what the handler of a hit had
   const app = await need('fastify')().register(responseCache, { cache });
   app.get('/', { preHandler: routeCache(new TTLCache()) }, async (request, reply) => {
     reply.headers(SHARED);
-    return request.headers['user-agent'];
+    return request.headers['user-agent'] ?? 'none';
   });
   await app.listen({ host: '127.0.0.1', port: 0 });
   const get = await clientOf(t, app.server, cache);
-  await get('/', PHONE);
+  await get('/', COMMON);
   await cache.clear();
-  assert.equal(await visits(get, PHONE, LAPTOP), 'phone! laptop');
+  assert.equal(await visits(get, COMMON, LAPTOP), 'none! laptop');
 });
 
 test("Hono: the address counts in the event of Lambda's adapter", async () => {
