@@ -42,7 +42,8 @@ export class Links {
   /**
    * Whether a request may be another site's link that Firefox would send as the site's own. A
    * precached URL does not count: the worker requests it anyway, so it cannot trigger an action.
-   * Nor does a reload or Back, which would lose its `history.state` and scroll position.
+   * Nor does a reload or Back, which would lose its `history.state` and scroll position. Back to
+   * an entry of `pushState` loses them if its page is loaded again, because it looks like a link.
    */
   mayBeForeign({ request, url }: RouteCall): boolean {
     return (
