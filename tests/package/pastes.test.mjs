@@ -265,6 +265,9 @@ test('a command of curl gives the method and the headers of the request', () => 
     ['curl -i a.example | grep -d skip -H a:b', 'GET'],
     [`curl -i --json '{"a": "-X"}' a.example`, 'POST'],
     ['curl -iG -d a=1 a.example', 'GET'],
+    [`curl -i --request=PUT --header='a: b=c' a.example`, 'PUT a,b=c'],
+    ['curl -i https://ann:secret@a.example/', 'GET authorization,Basic credentials'],
+    ['curl -i https://a.example/@ann', 'GET'],
     ['curl -i -oTd.txt --request delete a.example', 'DELETE'],
     ['curl -iT a.txt -u ann:secret a.example', 'PUT authorization,Basic credentials'],
     [`curl 'a.example' \\\n  -H 'a: "b"' \\\n  -b $'c=1; d=2'`, 'GET a,"b" cookie,c=1; d=2'],
@@ -274,5 +277,12 @@ test('a command of curl gives the method and the headers of the request', () => 
     for (const { request } of [readPastes(command, HEAD), readPastes('', `${command}\n${HEAD}`)]) {
       assert.equal([request.method, ...request.headers].join(' '), expected, command);
     }
+  }
+});
+
+test('a command of curl that may take headers from a file is refused', () => {
+  for (const option of ['-H @headers.txt', '-K options.txt', '-sn', '--netrc-file logins']) {
+    const text = `curl -i ${option} a.example\n${HEAD}`;
+    assert.throws(() => readPastes('', text), /a file may have added headers/, option);
   }
 });

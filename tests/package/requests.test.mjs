@@ -440,6 +440,23 @@ test('an unknown operation is named, and the reads can be chosen', async () => {
   }
 });
 
+test("an application's own names of reads and writes are offered, with a warning", async () => {
+  for (const [name, read, write] of [
+    ['action', 'fetch', 'store'],
+    ['action', 'view', 'delete'],
+    ['type', 'cache.get', 'cache.set'],
+    ['eventName', 'GetObject', 'PutObject'],
+    ['is_write', 'false', 'true'],
+  ]) {
+    const text = `${name},key|${read},a|${write},b|${read},a|${read},c`;
+    const { warned, operations } = await keysOf(text);
+    assert.match(warned, /Unknown operations count as reads/, text);
+    assert.equal((await keysOf(text, { reads: [operations[0].name] })).found, 'a a c', text);
+  }
+  const { warned } = await keysOf('topic,key|settings,a|/set/up,b|reset,a|news,c');
+  assert.doesNotMatch(warned, /operations/);
+});
+
 test('the sites of an access log are kept apart, wherever its lines have the host', async () => {
   const combined = (at) => `${COMMON('/x', at)} "https://r${at}.example/" "${AGENT}"`;
   const logOf = (line, hosts) => hosts.map((host, at) => line(combined(at), host, at)).join('|');
@@ -467,6 +484,8 @@ test('the sites of an access log are kept apart, wherever its lines have the hos
   const late = await keysOf(logOf(atEnd, [...Array(1_000).fill('a.example'), 'b.example']));
   assert.deepEqual(late.names, ['/x', 'b.example/x']);
   assert.match(late.warned, /kept apart/);
+  const foreign = await keysOf(logOf(atEnd, ['a.xn--p1ai', 'b.xn--p1ai']));
+  assert.equal(foreign.found, 'a.xn--p1ai/x b.xn--p1ai/x');
   const intranet = logOf(atEnd, ['shop', 'blog', 'shop']);
   assert.match((await keysOf(intranet)).warned, /If field 10 \("shop"\).*choose 10\+address/);
   assert.equal((await keysOf(intranet, { key: '10+address' })).found, 'shop/x blog/x shop/x');

@@ -46,7 +46,7 @@ const NO_KEY = /refer|agent|(^|_)(status|method)(_|$)/;
 /** Names of columns that are the key in one log, and only describe the request in another. */
 const UNSURE = /(^|_)(file_path|upstream|redirect|location|route)(_|$)/;
 const HOST = /(^|_)v?host(name|_name|_header)?$/;
-const DOMAIN = /^([a-z\d-]+\.)+[a-z]{2,}(:\d+)?$/i;
+const DOMAIN = /^([a-z\d-]+\.)+([a-z]{2,}|xn--[a-z\d-]+)(:\d+)?$/i;
 /** Names of columns that may have the site, or something else. */
 const SITE = /(^|_)(site|website|domain|subdomain|authority|server_name|tenant)$/;
 /** Names of columns that may have the query of a URL, or something else, such as a search term. */

@@ -19,6 +19,10 @@ export const OPERATION = new RegExp(`^"?(${READS}|${OTHERS})"?$`, 'i');
 const READ = new RegExp(`^(${READS}|-?)$`);
 /** The names of columns that have operations, whatever their values are. */
 const NAMED = /(^|_)(op|opcode|operation|cmd|command|verb|rw)(_(type|name|code))?$|^method$/;
+/** The names of columns that say yes or no to a read or a write. */
+const FLAG = /^is_?(read|write)$|^write$/;
+/** A verb in an application's own name of a write, such as `cache.set` or `PutObject`. */
+const WRITE_VERB = /^(set|put|store|save|write|del|delete|remove|invalidate|insert|update)$/i;
 /** A column with more values is offered in part. */
 const OFFERED_MAX = 40;
 
@@ -39,9 +43,16 @@ export function operationsAmong(columns) {
   return (
     columns.find(({ kind }) => kind === 'method') ??
     few.find(({ words }) => NAMED.test(words)) ??
-    few.find((column) => hasVerbs(column) || isLetters(column))
+    few.find((column) => hasVerbs(column) || isLetters(column)) ??
+    few.find(({ words, distinct }) => distinct > 1 && FLAG.test(words)) ??
+    few.find(({ cells, distinct }) => distinct > 1 && cells.some(mayNameWrite))
   );
 }
+
+/** @param {string} cell */
+const mayNameWrite = (cell) =>
+  /^[\w.:-]+$/.test(cell) &&
+  cell.split(/[_.:-]|(?<=[a-z])(?=[A-Z])/).some((word) => WRITE_VERB.test(word));
 
 /** Decides which rows are reads, and remembers the operations that it has seen. */
 export class ReadFilter {

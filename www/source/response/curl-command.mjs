@@ -12,6 +12,9 @@ const HEADERS = new Map([
   ['--range', 'Range: bytes='],
   ['--oauth2-bearer', 'Authorization: Bearer '],
 ]);
+const SIGNS_IN = /^(-u|--user|--aws-sigv4)$/;
+/** The options that may take headers from a file, as `-H @file` does. */
+const READS_FILE = /^(-K|--config|-n|--netrc(-\w+)?)$/;
 const POSTS = /^(-d|-F|--json|--data(-\w+)?|--form(-string)?)$/;
 /** Short options can be joined, as in `-siXPOST`. The first of these letters takes the rest. */
 const SHORT = /^-([^-AbcCdDeEFHKmoPQrtTuUwxXyYz]*)(?:([A-Za-z])(.*))?$/s;
@@ -25,6 +28,7 @@ const SHORT = /^-([^-AbcCdDeEFHKmoPQrtTuUwxXyYz]*)(?:([A-Za-z])(.*))?$/s;
 export function linesOfCommand(command) {
   const words = wordsOf(command);
   const headers = [];
+  const url = words.find((word) => /^https?:\/\/\S+$/i.test(word)) ?? '/';
   let [given, implied] = ['', 'GET'];
   for (const [at, option] of words.entries()) {
     const value = words[at + 1] ?? '';
@@ -34,15 +38,18 @@ export function linesOfCommand(command) {
       implied = 'PUT';
     } else if (POSTS.test(option) && !words.includes('-G') && !words.includes('--get')) {
       implied = 'POST';
-    } else if (option === '-u' || option === '--user') {
-      headers.push('Authorization: Basic credentials');
+    } else if (READS_FILE.test(option) || (HEADERS.get(option) === '' && value.startsWith('@'))) {
+      throw new Error('a file may have added headers; run curl with -v, which shows them');
     } else if (HEADERS.has(option)) {
       headers.push(`${HEADERS.get(option)}${value}`);
     }
   }
-  const url = words.find((word) => /^https?:\/\/\S+$/i.test(word)) ?? '/';
+  const address = url.replace(/(?<=^https?:\/\/)[^/?#]*@/i, '');
+  if (address !== url || words.some((word) => SIGNS_IN.test(word))) {
+    headers.push('Authorization: Basic credentials');
+  }
   // A header without a value is one that curl leaves out.
-  return [`${given || implied} ${url}`, ...headers.filter((line) => /:\s*\S/.test(line))];
+  return [`${given || implied} ${address}`, ...headers.filter((line) => /:\s*\S/.test(line))];
 }
 
 /**
@@ -58,6 +65,8 @@ function wordsOf(command) {
     const text = word.replace(/\$?'([^']*)'|"((?:\\.|[^"\\])*)"/g, (_, single, double) => {
       return single ?? double.replace(/\\(["\\$])/g, '$1');
     });
+    const [, long, given = ''] = (word.startsWith('--') && /^([\w-]+)=(.*)$/s.exec(text)) || [];
+    if (long !== undefined) return [long, given];
     const [, flags, last = '', value = ''] = (word.startsWith('-') && SHORT.exec(text)) || [];
     if (flags === undefined) return [text];
     return [...[...flags, ...last].map((letter) => `-${letter}`), ...(value === '' ? [] : [value])];
