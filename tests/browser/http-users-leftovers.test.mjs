@@ -210,7 +210,8 @@ describe('if the host refuses guests', () => {
       for (const name of ['Bob', 'Eve']) {
         await site.signIn(name);
         await site.setUser(name);
-        await site.untilStored(`Hello, ${name}`);
+        const hasCopy = async () => (await site.placesWith(`Hello, ${name}`)).length === 2;
+        await until('the page and its copy are stored', hasCopy);
         assert.equal(await site.offline(), `Hello, ${name}`);
       }
       // The app reports the sign-out before it ends the session.
