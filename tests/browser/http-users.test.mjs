@@ -60,7 +60,9 @@ async function visit(t, folder) {
       const body = `${host.name} at ${request.url}`;
       host.isAsked = true;
       await host.gate;
-      return response.writeHead(host.status, Object.fromEntries(searchParams)).end(body);
+      return response
+        .writeHead(host.status, host.headers ?? Object.fromEntries(searchParams))
+        .end(body);
     }
     const file = pathname.startsWith('/package/')
       ? path.join(project, 'node_modules/tidecache', path.basename(pathname))
@@ -213,6 +215,19 @@ for (const [kind, folder] of Object.entries({ generated, custom })) {
     });
   });
 }
+
+test("before setUser, a generated worker's route stores an excluded file of its build", async (t) => {
+  const folder = path.join(project, 'excluding');
+  await write(folder, { ...FILES, 'api/tides today.json': 'tides' });
+  await writeServiceWorker(folder, { routes, exclude: 'api/**' });
+  const { host, get, offline } = await visit(t, folder);
+  // Express sends this with a public file and with an invoice alike.
+  host.headers = { 'cache-control': 'public, max-age=0' };
+  const urls = ['/api/tides today.json', '/api/tides today.json?of=me', '/api/invoice.json'];
+  const texts = [];
+  for (const url of urls) texts.push(await get(url).then(() => offline(url)));
+  assert.deepEqual(texts, ['Ada', 'failed', 'failed']);
+});
 
 test('setUser: calls take effect in their order, and a wrong id signs the user out', async (t) => {
   const { tab, get, offline, setUser } = await visit(t, generated);

@@ -32,10 +32,11 @@ export function personalRefusal(exchange: Exchange, answer: Answer): string {
   if (exchange.isGuest) {
     return isPrivate || !suitsGuests(request, answer) ? FOR_GUEST : '';
   }
-  return isPrivate || !isForEverybody(answer) ? WITHOUT_USER : '';
+  const isBuiltFile = exchange.isBuilt && suitsGuests(request, answer);
+  return isPrivate || !(isBuiltFile || isForEverybody(answer)) ? WITHOUT_USER : '';
 }
 
-/** Whether a CDN would store a response. That is enough if the next sign-in removes it. */
+/** Whether a CDN would store a response. That is enough for a guest, or for a built file. */
 function suitsGuests({ destination }: Request, answer: Answer): boolean {
   return FILES.test(destination) || FOR_ALL.test(answer.headers) || expiresLater(answer);
 }

@@ -15,8 +15,9 @@ let lastChange: Promise<unknown> | undefined;
  *
  * Before the first call, routes store a response to a request with cookies only if it has `public`
  * and a lifetime, or `s-maxage`. For `null`, they also store files such as images, and responses
- * with `public`, a lifetime or `Last-Modified`. For a user, they also store personal responses, and
- * serve them only to that user. A site without accounts passes a fixed text, such as `'everybody'`.
+ * with `public`, a lifetime or `Last-Modified`; a generated worker always does so for the files of
+ * its build. For a user, they also store personal responses, and serve them only to that user. A
+ * site without accounts passes a fixed text, such as `'everybody'`.
  *
  * The first call, and each change of the id, removes what routes have stored before, including
  * routes that the worker no longer has. It also removes what other caches of the origin have under
