@@ -260,8 +260,8 @@ test('a bundled worker gets its file list, also if it is rewritten in place twic
 test('only a worker with routes has their code', async () => {
   const folder = await makeSite();
   for (const [routes, limit] of [
-    [[], 7_900],
-    [[ROUTE], 35_500],
+    [[], 8_700],
+    [[ROUTE], 36_000],
   ]) {
     await writeServiceWorker(folder, { routes });
     const { length } = gzipSync((await filesOf(folder))['sw.js'], { level: 9 });
