@@ -27,7 +27,7 @@ export interface FileTrace extends Trace {
   readonly operations: readonly Operation[];
 }
 
-/** Thrown if the browser no longer lets the page read a file, as after any change of it. */
+/** Thrown if the browser refuses to read a picked file, for example because it has changed. */
 export class ChangedFile extends Error {}
 
 /** Longer traces are truncated, so that all policies and sizes finish while the visitor waits. */

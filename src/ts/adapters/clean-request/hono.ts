@@ -194,7 +194,7 @@ function copyOf(original: Request, url: string, redirect: Request['redirect']): 
   return copy;
 }
 
-/** Hides in the `env` of Netlify and Cloudflare Pages what the request no longer has. */
+/** Hides the removed headers and parameters in the `env` of Netlify and Cloudflare Pages. */
 function cleanEnv(cleaner: Cleaner, { env, req }: HonoContext, original: Request): void {
   const { raw } = req;
   const ofPages = (env as { eventContext?: { request?: Request } } | undefined)?.eventContext;

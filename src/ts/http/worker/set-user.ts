@@ -20,7 +20,7 @@ let lastChange: Promise<unknown> | undefined;
  * site without accounts passes a fixed text, such as `'everybody'`.
  *
  * The first call, and each change of the id, removes what routes have stored before, including
- * routes that the worker no longer has. It also removes what other caches of the origin have under
+ * routes that you have removed. It also removes what other caches of the origin have under
  * the last id as their `partition`. Precached files stay, except for pages that the host refuses to
  * guests: those are fetched again for the next user.
  *
