@@ -9,10 +9,16 @@ v8.setFlagsFromString('--expose-gc');
 /** Runs a full collection. */
 export const collectGarbage = vm.runInNewContext('gc');
 
-/** Returns the size of the heap after a collection. */
+/**
+ * Returns the size of what is alive on the heap. A single reading can be some 256 kB pages too
+ * high, because it includes the space that V8's compiler threads have reserved.
+ */
 export function heapBytes() {
-  collectGarbage();
-  return process.memoryUsage().heapUsed;
+  const readings = Array.from({ length: 3 }, () => {
+    collectGarbage();
+    return process.memoryUsage().heapUsed;
+  });
+  return Math.min(...readings);
 }
 
 /**
