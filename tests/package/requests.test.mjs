@@ -489,6 +489,12 @@ test('the sites of an access log are kept apart, wherever its lines have the hos
   const intranet = logOf(atEnd, ['shop', 'blog', 'shop']);
   assert.match((await keysOf(intranet)).warned, /If field 10 \("shop"\).*choose 10\+address/);
   assert.equal((await keysOf(intranet, { key: '10+address' })).found, 'shop/x blog/x shop/x');
+  const byAddress = logOf(atEnd, ['10.0.0.1', '10.0.0.2:8080', '10.0.0.1']);
+  assert.match((await keysOf(byAddress)).warned, /If field 10 \("10\.0\.0\.1"\) names the site/);
+  const apart = await keysOf(byAddress, { key: '10+address' });
+  assert.equal(apart.found, '10.0.0.1/x 10.0.0.2:8080/x 10.0.0.1/x');
+  const forwardedFor = ids.map((_, place) => address(place));
+  assert.doesNotMatch((await keysOf(logOf(atEnd, forwardedFor))).warned, /site/);
   const clients = logOf((usual, host) => usual.replace(/^\S+ - -/, `${host} - ${host}`), hosts);
   assert.equal((await keysOf(clients)).found, '/x /x /x');
 });

@@ -20,6 +20,8 @@ export const ADDRESS_CHOICE = /^(?:(\d+)\+)?address$/i;
 const FIELD = /(?:[\w.-]+=)?(?:"((?:\\.|[^"\\])*)"|(\[[^\]]*\]|[^\s,;|]+))/g;
 /** A name without a dot, as in an intranet, or an origin. A referrer has a path. */
 const MAY_BE_SITE = /^(https?:\/\/[\w.-]+|(?!https?$)[a-z][a-z\d-]*)(:\d+)?$/;
+/** A field with more IP addresses than this has the visitors', as `X-Forwarded-For` does. */
+const SITE_ADDRESSES_MAX = 8;
 
 /**
  * Returns the format of an access log.
@@ -95,14 +97,20 @@ function siteFields(rows, count) {
   const fields = Array.from({ length: longest }, (_, at) => {
     const values = rows.map((row) => siteIn(row, at, count)).filter((one) => !isEmpty(one));
     const domains = values.filter(isDomain).length;
-    const names = values.filter((one) => MAY_BE_SITE.test(one) && kindOf(one) !== 'method').length;
     const distinct = new Set(values).size;
+    const names = values.filter((one) => {
+      const kind = kindOf(one);
+      if (kind === 'client') return distinct <= SITE_ADDRESSES_MAX;
+      return kind !== 'method' && MAY_BE_SITE.test(one);
+    }).length;
     const mayBeSite = 2 * domains > values.length || (isMost(domains + names) && distinct > 1);
     return { at, values, distinct, hasDomains: 2 * domains > values.length, mayBeSite };
   });
   const sites = fields.filter(({ at, mayBeSite }) => mayBeSite && !ofClient(at));
   const hasUsual = sites.some(({ at, hasDomains }) => at < count && hasDomains);
-  return sites.filter(({ at }) => at < count || !hasUsual).sort((a, b) => b.distinct - a.distinct);
+  return sites
+    .filter(({ at }) => at < count || !hasUsual)
+    .sort((a, b) => Number(b.hasDomains) - Number(a.hasDomains) || b.distinct - a.distinct);
 }
 
 /**
