@@ -135,7 +135,10 @@ const WITHOUT_USERS = {
   traces: adding(() => ({ traceparent: `${Math.random()}`, baggage: 'sentry-trace_id=1' })),
   'has a monitoring agent': adding(() => ({ 'x-instana-t': `${Math.random()}`, sw8: '1' })),
   'reads the response for a log': rebuilt(fetch),
-  'asks a mirror': ({ url }) => fetch(url.replace('127.0.0.1', 'localhost')),
+  'has a dispatcher that chooses the address': intercepting((options) => ({
+    ...options,
+    origin: String(options.origin).replace('127.0.0.1', 'localhost'),
+  })),
   'has a dispatcher that retries': intercepting(
     (options) => options,
     new undici.Agent().compose(undici.interceptors.retry()),
@@ -150,6 +153,34 @@ for (const [name, network] of Object.entries(WITHOUT_USERS)) {
     await get('eve', own);
     await get('eve', own);
     assert.equal(api.asked.length, 2);
+  });
+}
+
+for (const [name, send, { at = '/me', ...options } = {}] of [
+  ['fetch', fetch],
+  ['a public response', fetch, { fields: PUBLIC }],
+  ['node:http', byNodeHttp],
+  ['a redirect', fetch, { at: '/moved', strategy: new http.CacheFirst() }],
+  [
+    'a token and a new Response',
+    (url) => rebuilt(withToken())({ url, headers: [] }),
+    { fields: PUBLIC },
+  ],
+]) {
+  test(`each user reaches the host that the wrapped function chooses: ${name}`, async (t) => {
+    const hosts = {
+      ada: await startApi(t, options.fields),
+      bob: await startApi(t, options.fields),
+    };
+    const network = () => send(hosts[user.getStore()].url + at);
+    const askedWith = async (more) => {
+      await (await setUp(t, network, { at, ...options, ...more })).answers('ada', 'bob', 'bob');
+      const isFirst = (line) => line === `GET ${at}`;
+      return Object.values(hosts).map(({ asked }) => asked.splice(0).filter(isFirst).length);
+    };
+    assert.deepEqual(await askedWith({}), [1, 2]);
+    assert.deepEqual(await askedWith({ partition: () => user.getStore() }), [1, 1]);
+    assert.deepEqual(await askedWith({ partition: () => 'app' }), [1, 0]);
   });
 }
 
@@ -297,6 +328,7 @@ test('a shared cache judges added headers as it judges those of the request', as
     [withToken('x-jwt'), { ...MINUTE, vary: 'X-Jwt' }, 'ada bob, 2'],
     [WITH_USERS['a query'], MINUTE, 'ada bob, 2'],
     [({ url }) => fetch(`${url}/upstream`), MINUTE, 'guest guest, 1'],
+    [({ url }) => fetch(url.replace('127.0.0.1', 'localhost')), MINUTE, 'guest guest, 1'],
   ]) {
     const { answers } = await setUp(t, network, { shared: true, fields });
     assert.equal(await answers('ada', 'bob'), expected);

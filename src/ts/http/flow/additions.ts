@@ -4,7 +4,7 @@
  * any of it may say who the user is. So such a response is not stored, unless `partition` names the
  * user, or a list names the addition as harmless.
  *
- * Another host is no addition, or mirrors and proxies would get no hits.
+ * Another host counts too, since a mirror cannot be told from the host of a tenant.
  */
 
 import { warnOnce } from '../../base/warning.js';
@@ -49,7 +49,7 @@ interface Lookup {
 interface Additions {
   /** The names of the fields. */
   readonly names: readonly string[];
-  /** Whether the path or the query is another. */
+  /** Whether the host, the path or the query is another. */
   readonly changesUrl: boolean;
   /** Whether some of its requests could not be told from those of others. */
   readonly isUnknown: boolean;
@@ -143,7 +143,9 @@ function judge(exchange: Lookup, watch: Watch, outgoing: Request, response: Resp
   const asked = response.redirected
     ? urls.slice(0, hasPlainRequest ? 0 : 1)
     : [...urls, parseUrl(response.url)];
-  const changesUrl = asked.some((url) => url !== undefined && differs(exchange, watch.url, url));
+  const changesUrl =
+    asked.some((url) => url !== undefined && differs(exchange, watch.url, url)) ||
+    hasOtherHost(exchange, watch, response);
   const names = [...new Set([...ownNames, ...unexplained])];
   const isUnknown = hasLostTrack(watch, response);
   const isHidden = mayHideToken(exchange, watch, response);
@@ -193,6 +195,16 @@ function differs({ config, state }: Lookup, given: URL, sent: URL): boolean {
   return sent.search !== given.search && !config.ignoreSearch && [...sent.searchParams].some(isNew);
 }
 
+/**
+ * Whether the function has asked another host. The response's URL says so best, since a dispatcher
+ * may send the request to an address of the same host. A proxy may map hosts as it likes.
+ */
+function hasOtherHost({ state }: Lookup, watch: Watch, { redirected, url }: Response): boolean {
+  const first = watch.plainUrl ?? watch.inContext.find((sent) => watch.hasTargetOf(sent.url))?.url;
+  const asked = (redirected ? undefined : parseUrl(url)) ?? first;
+  return asked !== undefined && asked.host !== watch.url.host && !state.config.shared;
+}
+
 function remember({ key, state }: Lookup, origin: string): void {
   if (state.config.shared) {
     return;
@@ -231,7 +243,7 @@ export function additionRefusal(exchange: Lookup, answer: Answer, head: Response
     return refusalFor(`the header ${names[0]!}`, isOwn);
   }
   if (changesUrl) {
-    return refusalFor('a path or a query to the URL', isOwn);
+    return refusalFor('its own host, path or query to the URL', isOwn);
   }
   if (isHidden && !isForAllKeys(head)) {
     warnOnce(

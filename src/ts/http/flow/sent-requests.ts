@@ -36,8 +36,8 @@ export interface Sent {
 
 /** One call of a wrapped function, with the requests that it may have made. */
 export class Watch {
-  /** Whether a request was seen that has its path and query, and adds nothing. */
-  hasPlainRequest = false;
+  /** The URL of the first request that has its path and query, and adds no field. */
+  plainUrl: URL | undefined;
   /** The {@link Sent.handle} of that request, if it was sent in the call's own context. */
   plainHandle: object | undefined;
   /** The added fields of the requests for its URL that no call has asked for, in any context. */
@@ -79,12 +79,17 @@ export class Watch {
     }
   }
 
+  /** Whether it has a {@link plainUrl}. */
+  get hasPlainRequest(): boolean {
+    return this.plainUrl !== undefined;
+  }
+
   /** Whether its own request has no answer yet. Only after an answer would it try a token. */
   get isWaiting(): boolean {
     return this.plainHandle !== undefined && !answered.has(this.plainHandle);
   }
 
-  /** Whether a request is the one that the cache has asked for. Its host may be a mirror's. */
+  /** Whether a request is the one that the cache has asked for, apart from its host. */
   isPlain(sent: Sent): boolean {
     return this.hasTargetOf(sent.url) && this.addedIn(sent.fields).length === 0;
   }
@@ -147,7 +152,7 @@ function note(sent: Sent, current: Watch | undefined): void {
   }
   const isAskedFor = current?.isPlain(sent) === true;
   if (isAskedFor && !current.hasPlainRequest) {
-    current.hasPlainRequest = true;
+    current.plainUrl = sent.url;
     current.plainHandle = sent.handle;
     return;
   }
@@ -156,7 +161,7 @@ function note(sent: Sent, current: Watch | undefined): void {
   for (const watch of path ? watchesOf(sent.url, path) : []) {
     if (!watch.hasPlainRequest && watch.isPlain(sent)) {
       owner = watch;
-      watch.hasPlainRequest = true;
+      watch.plainUrl = sent.url;
       break;
     }
     if (watch.url.host === host) {
