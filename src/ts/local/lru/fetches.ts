@@ -4,7 +4,7 @@
  * During a load the slot of the key holds the fetch with the previous value, which callers may get
  * if they accept stale ones. The result is not stored if a set, a delete or an eviction takes the
  * slot meanwhile. On the edge, a fetch that counts as stranded (`base/stranded.ts`) gives its slot
- * to a repeat.
+ * to a repeat. The first value of the two is stored, and a repeat that fails gives the slot back.
  */
 
 import { DELAY_MAX_MS, onAbort } from '../../base/waiting.js';
@@ -44,8 +44,7 @@ export function fetchValue<K, V, FC>(
   const returnsHeld = held !== undefined && (options.allowStale ?? entries.cache.allowStale);
   if (status) reportLoad(status, state, returnsHeld);
   const fetch =
-    running ??
-    new Fetch(entries, key, held, options, pending !== undefined).begin(method, options.context!);
+    running ?? new Fetch(entries, key, held, options, pending).begin(method, options.context!);
   if (returnsHeld) {
     return held;
   }
@@ -85,6 +84,10 @@ class Fetch<K, V, FC> extends Pending<V> {
   readonly stranded: StrandedCheck | undefined;
   /** On the edge, the callbacks of the calls that have joined; `undefined` once it has settled. */
   #joined: (() => void)[] | undefined;
+  /** The first fetch that it repeats, until that has ended. */
+  #rival: Fetch<K, V, FC> | undefined;
+  /** Whether that one has stored its value. */
+  #isOvertaken = false;
   readonly #entries: Entries<K, V>;
   readonly #key: K;
   /** The options with the cache's defaults. The method may change them. */
@@ -97,12 +100,13 @@ class Fetch<K, V, FC> extends Pending<V> {
     key: K,
     stale: V | undefined,
     own: FetchOptions<K, V, FC>,
-    isRepeat = false,
+    repeated?: Fetch<K, V, FC>,
   ) {
     super();
     const { cache } = entries;
-    this.isRepeat = isRepeat;
-    this.stranded = endsWithRequest() ? new StrandedCheck(isRepeat) : undefined;
+    this.isRepeat = repeated !== undefined;
+    this.#rival = repeated && (repeated.#rival ?? repeated);
+    this.stranded = endsWithRequest() ? new StrandedCheck(this.isRepeat) : undefined;
     this.stale = stale;
     this.#entries = entries;
     this.#key = key;
@@ -158,7 +162,7 @@ class Fetch<K, V, FC> extends Pending<V> {
   }
 
   /**
-   * Settles as the fetch does, or as `again` does once the fetch counts as stranded. It reads
+   * Settles as the fetch does, or as `again` does once it is stranded or overtaken. It reads
    * {@link promise} only when that has settled: workerd rejects a wait for one of a dead request.
    */
   async joinAtEdge(again: () => V | Promise<V | undefined>): Promise<V | undefined> {
@@ -166,7 +170,7 @@ class Fetch<K, V, FC> extends Pending<V> {
       await new Promise<void>((resolve) => {
         this.#joined!.push(resolve);
         pollUntil(() => {
-          const isOver = this.#joined === undefined || this.stranded!.isDue;
+          const isOver = this.#joined === undefined || this.#isOvertaken || this.stranded!.isDue;
           if (isOver) resolve();
           return isOver;
         });
@@ -248,14 +252,16 @@ class Fetch<K, V, FC> extends Pending<V> {
     });
   }
 
-  /** Stores the result, if the fetch still has its slot. */
+  /** Stores the result, if the fetch or its repeat still has the slot. */
   #store(value: V | undefined): void {
+    const holder = this.#holder();
     if (value === undefined) {
       this.#release(true);
-    } else if (this.#slot() !== undefined) {
+    } else if (holder !== undefined) {
       this.#report({ value });
       try {
-        this.#entries.set(this.#key, value, this.#options, this);
+        this.#entries.set(this.#key, value, this.#options, holder);
+        holder.#isOvertaken = holder !== this;
         if (!this.#options.status?.maxEntrySizeExceeded) this.#report({ fetchUpdated: true });
       } catch (error) {
         // Otherwise the key would reject forever. After a late result, no caller is left to tell.
@@ -283,18 +289,28 @@ class Fetch<K, V, FC> extends Pending<V> {
   #release(
     keeps = this.#options.allowStaleOnFetchRejection || this.#options.noDeleteOnFetchRejection,
   ): void {
-    const slot = this.#slot();
-    if (slot !== undefined && keeps && this.stale !== undefined) {
-      this.#entries.slots.setValueAt(slot, this.stale);
-    } else if (slot !== undefined) {
+    const holder = this.#holder();
+    if (holder !== this) {
+      if (holder) holder.#rival = undefined;
+      return;
+    }
+    const { slots } = this.#entries;
+    if (this.#rival !== undefined) {
+      this.#rival.stale = this.stale;
+      slots.setValueAt(slots.find(this.#key)!, this.#rival);
+    } else if (keeps && this.stale !== undefined) {
+      slots.setValueAt(slots.find(this.#key)!, this.stale);
+    } else {
       this.#entries.delete(this.#key, 'fetch');
     }
   }
 
-  /** Returns the slot of the key if it holds this fetch. */
-  #slot(): number | undefined {
+  /** Returns the fetch in the slot of the key, if it is this one or its repeat. */
+  #holder(): Fetch<K, V, FC> | undefined {
     const slot = this.#entries.slots.find(this.#key);
-    return slot !== undefined && this.#entries.pendingAt(slot) === this ? slot : undefined;
+    const pending = slot === undefined ? undefined : this.#entries.pendingAt(slot);
+    const held = pending as Fetch<K, V, FC> | undefined;
+    return held === this || (held !== undefined && held.#rival === this) ? held : undefined;
   }
 
   #report(facts: LRUStatus<K, V>): void {

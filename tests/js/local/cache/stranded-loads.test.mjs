@@ -76,6 +76,31 @@ for (const [name, make] of Object.entries(CALLS)) {
     assert.deepEqual([new Set(await Promise.all(calls)), loader.runs], [new Set(['value']), 2]);
   });
 
+  test(`${name}: a slow first load is stored, and ends the wait for its repeat`, async () => {
+    const ask = make();
+    void ask(slow(14_000, 'first'));
+    void ask(hang);
+    await elapse(12_000);
+    const waiting = ask(assert.fail);
+    assert.equal(await Promise.race([waiting, elapse(3001)]), 'first');
+  });
+
+  test(`${name}: a slow first load is stored after its repeats have failed`, async () => {
+    const [ask, refused] = [make(), () => Promise.reject(new Error('busy'))];
+    void ask(slow(14_000, 'first'));
+    await assert.rejects(ask(refused), /busy/);
+    await assert.rejects(ask(refused), /busy/);
+    await elapse(4000);
+    assert.equal(await ask(assert.fail), 'first');
+  });
+
+  test(`${name}: a first load that has failed is not waited for after its repeat`, async () => {
+    const ask = make();
+    const failAfter = (ms) => () => elapse(ms).then(() => Promise.reject(new Error('down')));
+    await Promise.allSettled([ask(failAfter(12_000)), ask(failAfter(5000))]);
+    assert.equal(await timeOf(async () => assert.equal(await ask(() => 'new'), 'new')), 0);
+  });
+
   test(`${name}: a repeat whose request ends is repeated too`, async (t) => {
     const [ask, lost] = [make(), t.mock.fn(hang)];
     for (let request = 0; request < 3; request++) {
