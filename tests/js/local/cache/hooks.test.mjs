@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import test from 'node:test';
 
 import { load } from '../../../lib/package.mjs';
+import { elapse, timeOf, virtualTest } from '../../../lib/time/virtual-time.mjs';
 import { deferred, recorder, turn } from '../../../lib/tools.mjs';
 
 const { TTLCache, TTLLRUCache, withCache } = await load();
@@ -104,6 +105,27 @@ for (const [name, call] of Object.entries(LOADS)) {
     await cache.expire('a');
     await assert.rejects(call(cache, failing, { cacheErrors: '1h' }), /down/);
     await assert.rejects(call(cache, assert.fail), /down/);
+  });
+
+  virtualTest(`${name} waits for a slow load if postGet refuses the stale value`, async (t) => {
+    const postGet = (_, value) => (value === 'old' ? undefined : value);
+    const cache = makeCache({ postGet }, { staleIfError: '1h' });
+    cache.on('error', () => undefined);
+    const how = { softTimeout: 50, timeout: 1000 };
+    const after = (ms) =>
+      t.mock.fn(() => elapse(ms).then(() => (name === 'getOrSet' ? 'new' : { a: 'new' })));
+    for (const isExpired of [true, false]) {
+      await cache.set('a', 'old');
+      if (isExpired) await cache.expire('a');
+      const loader = after(300);
+      assert.deepEqual([await call(cache, loader, how), loader.mock.callCount()], ['new', 1]);
+    }
+    await cache.set('a', 'old');
+    const late = () => call(cache, after(2000), how);
+    assert.equal(
+      await timeOf(() => assert.rejects(late, { code: 'ERR_CACHE_LOAD_TIMEOUT' })),
+      1000,
+    );
   });
 }
 
