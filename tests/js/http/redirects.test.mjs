@@ -104,7 +104,7 @@ for (const [entry, http] of Object.entries({ full, lite })) {
   for (const name of ['CacheFirst', 'NetworkFirst', 'StaleWhileRevalidate']) {
     test(`${entry}: ${name} serves 'manual' what a proxy has followed for that mode`, async (t) => {
       const { origin } = await startAccount(t);
-      const cache = http.createCache({ storage: 'memory' });
+      const cache = http.createCache({ storage: 'memory', partition: () => 'app' });
       const get = cache.fetch(() => fetch(`${origin.url}/account`), new http[name]());
       const ask = async (redirect) => (await get('http://proxy.test/account', { redirect })).text();
       await ask('manual');
