@@ -203,20 +203,48 @@ virtualTest('a late answer lacks what another cache had expired before the start
   assert.equal(await cache.has('theirs'), false);
 });
 
-virtualTest('entries that arrive late displace no newer ones from a full cache', async () => {
-  const { cache } = await slow(() => 1.5 * LIMIT, { maxSize: 1 });
-  await cache.set('mine', 2);
-  await elapse(LIMIT);
-  assert.deepEqual(await cache.items(), [['mine', 2]]);
-});
+for (const evictionPolicy of ['lru', 'lfu', 'fifo', 'sieve', 's3-fifo', 'w-tinylfu', 'adaptive']) {
+  virtualTest(`${evictionPolicy}: entries that arrive late only fill the free room`, async () => {
+    const source = new TTLCache();
+    for (let at = 0; at < 20; at++) await source.set(`k${at}`, 1);
+    const bytes = await dump(source);
+    for (const limit of [{ maxSize: 4 }, { maxWeight: 8, weigh: () => 2 }]) {
+      const store = { read: () => elapse(1.5 * LIMIT).then(() => bytes), write: async () => {} };
+      const persist = persistIn(store, { loadTimeout: LIMIT });
+      const onEvicted = (key) => evicted.push(key);
+      const logger = { error() {} };
+      const [evicted, cache] = [
+        [],
+        new TTLCache({ ...limit, evictionPolicy, persist, onEvicted, logger }),
+      ];
+      await cache.set('mine', 2);
+      const { version } = await cache.getEntry('mine');
+      await elapse(LIMIT);
+      const keys = (await cache.items()).map(([key]) => key).sort();
+      assert.deepEqual([keys, evicted], [['k17', 'k18', 'k19', 'mine'], []]);
+      assert.equal(await cache.set('mine', 3, { ifVersion: version }), true);
+      await cache.close();
+    }
+  });
+}
 
 const fail = () => assert.fail('no read');
 
-virtualTest('a store whose repeated read fails is not overwritten', async () => {
+virtualTest('a store whose repeated read fails is overwritten only for a change', async () => {
   const { cache, stored } = await slow((number) => (number === 0 ? Infinity : fail()));
-  await cache.set('mine', 2);
-  await assert.rejects(cache.flush(), /no read/);
+  await cache.getOrSet('mine', () => 2);
+  await assert.rejects(cache.flush(), /has not answered/);
   assert.deepEqual(await stored(), { theirs: 1 });
+  await cache.delete('theirs');
+  assert.deepEqual(await stored(), { mine: 2 });
+});
+
+virtualTest('a repeated read that fails does not hide the answer of the first', async () => {
+  const { cache, stored } = await slow((number) => (number === 0 ? 3 * LIMIT : fail()));
+  await cache.set('mine', 2);
+  await elapse(5 * LIMIT);
+  await cache.flush();
+  assert.deepEqual(await stored(), { theirs: 1, mine: 2 });
 });
 
 virtualTest('a lost read that fails after its repetition has answered stops no write', async () => {
