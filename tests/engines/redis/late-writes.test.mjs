@@ -5,6 +5,8 @@ import { after, describe, test } from 'node:test';
 
 import '../../lib/untracked.mjs';
 import { LIBRARIES } from '../../lib/servers/redis-clients.mjs';
+import { loadSource } from '../../lib/source.mjs';
+import { turn } from '../../lib/tools.mjs';
 import { until } from '../../lib/wait.mjs';
 import { connected } from '../lib/caches.mjs';
 import { RedisSetups } from '../lib/redis-setups.mjs';
@@ -133,4 +135,18 @@ test('a connection to a Unix socket is not closed, since all have the same addre
   lines[0].disconnect();
   await cache.get('session');
   assert.doesNotMatch(sent, /KILL/);
+});
+
+test('a master that refuses the greeting counts as reached, and a lost one does not', async () => {
+  const { Greetings } = await loadSource('cluster/engines/redis/greetings.ts');
+  for (const [message, count] of [
+    ['NOPERM this user has no permissions', 1],
+    ['Connection is closed.', 0],
+  ]) {
+    const send = () => Promise.reject(new Error(message));
+    const greetings = new Greetings({ ask: send });
+    await greetings.greet({ onConnection: (greet) => greet({ id: 'a', send }) });
+    await turn();
+    assert.equal(greetings.count, count, message);
+  }
 });

@@ -9,7 +9,7 @@
  * single masters itself, these commands go ahead of its queue instead.
  */
 
-import { textOf, type ClientCopy, type MasterConnection } from './link.js';
+import { textOf, unlessRefused, type ClientCopy, type MasterConnection } from './link.js';
 import type { Snapshots } from './snapshots.js';
 
 /** The greetings of one client's connections. */
@@ -62,8 +62,9 @@ export class Greetings {
     }
   }
 
+  /** A refusal is an answer too: it shows that the connection works. */
   #ask(master: MasterConnection): Promise<'answered' | 'failed'> {
-    return this.#snapshots.ask(master).then(
+    return unlessRefused(this.#snapshots.ask(master)).then(
       () => 'answered',
       () => 'failed',
     );
