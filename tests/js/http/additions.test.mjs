@@ -135,10 +135,13 @@ const WITHOUT_USERS = {
   traces: adding(() => ({ traceparent: `${Math.random()}`, baggage: 'sentry-trace_id=1' })),
   'has a monitoring agent': adding(() => ({ 'x-instana-t': `${Math.random()}`, sw8: '1' })),
   'reads the response for a log': rebuilt(fetch),
-  'has a dispatcher that chooses the address': intercepting((options) => ({
-    ...options,
-    origin: String(options.origin).replace('127.0.0.1', 'localhost'),
-  })),
+  'has a dispatcher that looks up the address': rebuilt(
+    intercepting((options) => ({
+      ...options,
+      origin: String(options.origin).replace('127.0.0.1', 'localhost'),
+      headers: { ...options.headers, host: new URL(options.origin).host },
+    })),
+  ),
   'has a dispatcher that retries': intercepting(
     (options) => options,
     new undici.Agent().compose(undici.interceptors.retry()),
@@ -156,11 +159,22 @@ for (const [name, network] of Object.entries(WITHOUT_USERS)) {
   });
 }
 
+const fetchUrl = (url) => fetch(url);
+
 for (const [name, send, { at = '/me', ...options } = {}] of [
-  ['fetch', fetch],
-  ['a public response', fetch, { fields: PUBLIC }],
-  ['node:http', byNodeHttp],
-  ['a redirect', fetch, { at: '/moved', strategy: new http.CacheFirst() }],
+  ['fetch', fetchUrl],
+  ['a public response', fetchUrl, { fields: PUBLIC }],
+  ['node:http', (url) => byNodeHttp(url)],
+  [
+    'another spelling of the query',
+    (url) => byNodeHttp(url.replace(',', '%2C')),
+    { at: '/me?f=a,b' },
+  ],
+  [
+    'a dispatcher',
+    (url, given) => intercepting((it) => ({ ...it, origin: new URL(url).origin }))(given),
+  ],
+  ['a redirect', fetchUrl, { at: '/moved', strategy: new http.CacheFirst() }],
   [
     'a token and a new Response',
     (url) => rebuilt(withToken())({ url, headers: [] }),
@@ -172,10 +186,10 @@ for (const [name, send, { at = '/me', ...options } = {}] of [
       ada: await startApi(t, options.fields),
       bob: await startApi(t, options.fields),
     };
-    const network = () => send(hosts[user.getStore()].url + at);
+    const network = (given) => send(hosts[user.getStore()].url + at, given);
     const askedWith = async (more) => {
       await (await setUp(t, network, { at, ...options, ...more })).answers('ada', 'bob', 'bob');
-      const isFirst = (line) => line === `GET ${at}`;
+      const isFirst = (line) => decodeURIComponent(line) === `GET ${at}`;
       return Object.values(hosts).map(({ asked }) => asked.splice(0).filter(isFirst).length);
     };
     assert.deepEqual(await askedWith({}), [1, 2]);
@@ -245,6 +259,15 @@ test('a header that is added with node:http2 is noticed', async (t) => {
     return new Response(await text(stream), { headers: MINUTE });
   });
   assert.equal(await answers('ada', 'bob'), 'ada bob, 0');
+});
+
+test('a host is the same if the client spells out its default port', async (t) => {
+  const api = await startApi(t);
+  const cache = http.createCache();
+  const get = cache.fetch(() => byNodeHttp(`${api.url}/me`, { headers: { host: 'a.test:443' } }));
+  await (await get('https://a.test/me')).text();
+  await cache.settled();
+  assert.equal(cache.stats().stored, 1);
 });
 
 test('concurrent requests that undici sends over HTTP/2 are all stored', async (t) => {

@@ -196,13 +196,16 @@ function differs({ config, state }: Lookup, given: URL, sent: URL): boolean {
 }
 
 /**
- * Whether the function has asked another host. The response's URL says so best, since a dispatcher
- * may send the request to an address of the same host. A proxy may map hosts as it likes.
+ * Whether the first request or the response is of another host. After a redirect, later hosts are
+ * the origin's choice. A proxy may map hosts as it likes.
  */
-function hasOtherHost({ state }: Lookup, watch: Watch, { redirected, url }: Response): boolean {
-  const first = watch.plainUrl ?? watch.inContext.find((sent) => watch.hasTargetOf(sent.url))?.url;
-  const asked = (redirected ? undefined : parseUrl(url)) ?? first;
-  return asked !== undefined && asked.host !== watch.url.host && !state.config.shared;
+function hasOtherHost({ head, state }: Lookup, watch: Watch, response: Response): boolean {
+  const { inContext, plainUrl, url } = watch;
+  const first = plainUrl ?? inContext.find((sent) => sent.url.pathname === url.pathname)?.url;
+  const last = response.redirected ? undefined : parseUrl(response.url);
+  // The scheme of a sent request is not known, so its default port may be spelled out.
+  const given = [url.host, `${url.host}:443`, fieldOf(head.headers, 'host')];
+  return !state.config.shared && [first, last].some((it) => it && !given.includes(it.host));
 }
 
 function remember({ key, state }: Lookup, origin: string): void {

@@ -26,7 +26,7 @@ export const hidesRequests = (): boolean => 'Deno' in globalThis || endsWithRequ
 /** A request as it was sent. */
 export interface Sent {
   readonly method: string;
-  /** Only its host, path and query are known. */
+  /** Only its host, path and query are known. The host is that of the `Host` header. */
   readonly url: URL;
   /** By their names in lower case. */
   readonly fields: Readonly<Record<string, string>>;
@@ -243,7 +243,10 @@ function subscribe(): AsyncLocalStorage<Slot> | false {
     const { request, socket } = message;
     const { method, origin, path, headers } = request;
     undiciPath = /^:path:/m.test(message.headers) ? path : undefined;
-    const head = { method, origin: String(origin), path, pairs: pairsOf(headers) };
+    // An interceptor for DNS puts an address into `origin`.
+    const host = /^(?:host|:authority): *(\S+)/im.exec(message.headers)?.[1];
+    const named = host === undefined ? String(origin) : `http://${host}`;
+    const head = { method, origin: named, path, pairs: pairsOf(headers) };
     publish({ ...head, socket, handle: request }, slots.get(request));
   });
   on('http.client.request.start', ({ request }: { request: ClientRequest }) => {
