@@ -86,8 +86,8 @@ class Fetch<K, V, FC> extends Pending<V> {
   #joined: (() => void)[] | undefined;
   /** The first fetch that it repeats, until that has ended. */
   #rival: Fetch<K, V, FC> | undefined;
-  /** Whether that one has stored its value. */
-  #isOvertaken = false;
+  /** The value of that one, if it came first. */
+  #rivalValue: V | undefined;
   readonly #entries: Entries<K, V>;
   readonly #key: K;
   /** The options with the cache's defaults. The method may change them. */
@@ -162,19 +162,24 @@ class Fetch<K, V, FC> extends Pending<V> {
   }
 
   /**
-   * Settles as the fetch does, or as `again` does once it is stranded or overtaken. It reads
-   * {@link promise} only when that has settled: workerd rejects a wait for one of a dead request.
+   * Settles as the fetch does, with the value of its rival, or as `again` does once it is stranded.
+   * It reads {@link promise} only when that has settled: workerd rejects a wait for one of a dead
+   * request.
    */
   async joinAtEdge(again: () => V | Promise<V | undefined>): Promise<V | undefined> {
     if (this.#joined !== undefined) {
       await new Promise<void>((resolve) => {
         this.#joined!.push(resolve);
         pollUntil(() => {
-          const isOver = this.#joined === undefined || this.#isOvertaken || this.stranded!.isDue;
+          const isOvertaken = this.#rivalValue !== undefined;
+          const isOver = this.#joined === undefined || isOvertaken || this.stranded!.isDue;
           if (isOver) resolve();
           return isOver;
         });
       });
+    }
+    if (this.#rivalValue !== undefined) {
+      return this.#rivalValue;
     }
     return this.#joined === undefined ? this.promise : again();
   }
@@ -258,10 +263,13 @@ class Fetch<K, V, FC> extends Pending<V> {
     if (value === undefined) {
       this.#release(true);
     } else if (holder !== undefined) {
+      if (holder !== this) {
+        holder.#rivalValue = value;
+        holder.#release(true);
+      }
       this.#report({ value });
       try {
-        this.#entries.set(this.#key, value, this.#options, holder);
-        holder.#isOvertaken = holder !== this;
+        this.#entries.set(this.#key, value, this.#options, this);
         if (!this.#options.status?.maxEntrySizeExceeded) this.#report({ fetchUpdated: true });
       } catch (error) {
         // Otherwise the key would reject forever. After a late result, no caller is left to tell.
@@ -295,11 +303,13 @@ class Fetch<K, V, FC> extends Pending<V> {
       return;
     }
     const { slots } = this.#entries;
+    const slot = slots.find(this.#key)!;
     if (this.#rival !== undefined) {
       this.#rival.stale = this.stale;
-      slots.setValueAt(slots.find(this.#key)!, this.#rival);
+      slots.setValueAt(slot, this.#rival);
+      if (!keeps) this.#entries.expire(slot);
     } else if (keeps && this.stale !== undefined) {
-      slots.setValueAt(slots.find(this.#key)!, this.stale);
+      slots.setValueAt(slot, this.stale);
     } else {
       this.#entries.delete(this.#key, 'fetch');
     }

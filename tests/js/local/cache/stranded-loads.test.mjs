@@ -142,6 +142,32 @@ test('the timer of a repeat stops when that ends, or after five minutes', async 
   }
 });
 
+test('LRUCache drops the stale value if the repeat of a stranded refresh fails', async () => {
+  const fetchMethod = (_, __, { context }) => context();
+  const cache = new LRUCache({ max: 9, allowStale: true, fetchMethod });
+  const refresh = (context) => cache.fetch('k', { context, forceRefresh: true });
+  const gone = () => Promise.reject(new Error('gone'));
+  cache.set('k', 'old');
+  await refresh(hang);
+  await refresh(hang);
+  await elapse(10_000);
+  assert.equal(await refresh(gone), 'old');
+  await elapse(1);
+  await assert.rejects(refresh(gone), /gone/);
+});
+
+test('LRUCache gives all callers a value of a slow fetch that is too large to store', async () => {
+  const fetchMethod = slow(14_000, 'large');
+  const cache = new LRUCache({
+    max: 9,
+    maxEntrySize: 1,
+    sizeCalculation: (it) => it.length,
+    fetchMethod,
+  });
+  const calls = Array.from({ length: 4 }, () => cache.fetch('k', { forceRefresh: true }));
+  assert.deepEqual([await Promise.all(calls), fetchMethod.runs], [Array(4).fill('large'), 2]);
+});
+
 test('a call with a timeout repeats a load without one that is ten seconds old', async () => {
   const cache = open();
   void cache.getOrSet('k', hang);
