@@ -493,6 +493,8 @@ test('the sites of an access log are kept apart, wherever its lines have the hos
   assert.match((await keysOf(byAddress)).warned, /If field 10 \("10\.0\.0\.1"\) names the site/);
   const apart = await keysOf(byAddress, { key: '10+address' });
   assert.equal(apart.found, '10.0.0.1/x 10.0.0.2:8080/x 10.0.0.1/x');
+  const upstreams = logOf((usual, host, at) => `${usual} ${host} 10.0.0.${at}:80`, ['a', 'b', 'a']);
+  assert.match((await keysOf(upstreams)).warned, /If field 10 \("a"\)/);
   const forwardedFor = ids.map((_, place) => address(place));
   assert.doesNotMatch((await keysOf(logOf(atEnd, forwardedFor))).warned, /site/);
   const clients = logOf((usual, host) => usual.replace(/^\S+ - -/, `${host} - ${host}`), hosts);

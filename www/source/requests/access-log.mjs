@@ -110,8 +110,15 @@ function siteFields(rows, count) {
   const hasUsual = sites.some(({ at, hasDomains }) => at < count && hasDomains);
   return sites
     .filter(({ at }) => at < count || !hasUsual)
-    .sort((a, b) => Number(b.hasDomains) - Number(a.hasDomains) || b.distinct - a.distinct);
+    .sort((a, b) => rankOf(b) - rankOf(a) || b.distinct - a.distinct);
 }
+
+/**
+ * A domain is likelier the site than another name, and that than an IP address.
+ * @param {SiteField} field
+ */
+const rankOf = ({ hasDomains, values: [first = ''] }) =>
+  hasDomains ? 2 : Number(kindOf(first) !== 'client');
 
 /**
  * Returns a sentence if the paths of several sites were kept apart, or may have been merged.
