@@ -247,6 +247,19 @@ virtualTest('a repeated read that fails does not hide the answer of the first', 
   assert.deepEqual(await stored(), { theirs: 1, mine: 2 });
 });
 
+virtualTest('a read that fails after its store was overwritten stops no write', async () => {
+  const [lost, writes] = [deferred(), []];
+  const store = { read: () => lost.promise, write: async (it) => void writes.push(it) };
+  const persist = persistIn(store, { loadTimeout: LIMIT });
+  const cache = new TTLCache({ persist, logger: { error() {} } });
+  await cache.set('session', 'Ada');
+  await cache.flush();
+  lost.reject(new Error('no read'));
+  await elapse(1);
+  await cache.delete('session');
+  assert.equal(writes.length, 2);
+});
+
 virtualTest('a lost read that fails after its repetition has answered stops no write', async () => {
   const [lost, writes] = [deferred(), []];
   const answers = [lost.promise];
