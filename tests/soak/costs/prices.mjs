@@ -27,7 +27,7 @@ export const PRICES = [
     episodes: /^(a renewed password|a silent server|reset connections)$/,
     counts: ['commands', 'network kB'],
     times: 1.5,
-    changelog: 'a JavaScript client repeats its removals of the last minute',
+    changelog: 'repeats its removals of the last minute',
   },
   // The calls that fail in 0.13.0 run no loader.
   {
