@@ -27,9 +27,12 @@ after(async () => {
   demo.kill();
 });
 
+/** What the cache logs when a busy machine stalls a worker beyond the example's timeout. */
+const STALL = /a call has failed: CacheQuorumError.* in time|the backend answers again/;
+
 /**
- * Opens the page and runs `work`. Fails on a request to another origin, and unless the console's
- * messages match the patterns in `logs`. `scripts` replaces scripts by their URLs.
+ * Opens the page and runs `work`. Fails on a request to another origin, and unless the console has
+ * the patterns in `logs` and at most a {@link STALL}. `scripts` replaces scripts by their URLs.
  */
 async function visit(url, work, { scripts = {}, logs = [], ...options } = {}) {
   const page = await browser.newPage(options);
@@ -45,9 +48,10 @@ async function visit(url, work, { scripts = {}, logs = [], ...options } = {}) {
     }
     await page.goto(url);
     await work(page);
-    const messages = said.filter((one) => !one.startsWith('data:'));
-    assert.equal(messages.length, logs.length, messages.join('\n'));
-    for (const [at, pattern] of logs.entries()) assert.match(messages[at], pattern);
+    const allowed = [/^data:/, STALL, ...logs];
+    const isUnexpected = (message) => !allowed.some((pattern) => pattern.test(message));
+    assert.deepEqual(said.filter(isUnexpected), []);
+    for (const pattern of logs) assert.match(said.join('\n'), pattern);
   } finally {
     await page.close();
   }

@@ -230,7 +230,9 @@ describe('a random program gets the answers of a TTLCache', { concurrency: 3 }, 
 });
 
 describe('answers equal a TTLCache with fresh, keys, long keys and values of 2 MB', () => {
-  for (const backend of longer(KINDS, BACKENDS).filter(canList)) {
+  // Difference: on Upstash, the limit of a value cannot be raised.
+  const takesLarge = (backend) => canList(backend) && backend.name !== 'upstash';
+  for (const backend of longer(KINDS, BACKENDS).filter(takesLarge)) {
     test(backend.name, async (t) => {
       const clients = await Clients.of(t, backend);
       await forSeeds(1, (random) => compare(clients, random, longer(100, 600), UNLIMITED));
