@@ -78,9 +78,9 @@ test('invalidating: keys and tags take one round trip before the write, and one 
 test('invalidating: forty writers of one tag read nothing, and leave nothing', async (t) => {
   const sent = [];
   const { cache, client, prefix } = await open(t);
-  const writers = await Promise.all(
-    Array.from({ length: 40 }, () => open(t, { intercept: recorder(sent) })),
-  );
+  // One by one, since `connect` has five seconds whatever the cache's timeout is.
+  const writers = [];
+  while (writers.length < 40) writers.push(await open(t, { intercept: recorder(sent) }));
   await Promise.all(writers.map((one) => one.cache.invalidating({ tags: ['x'] }, () => undefined)));
   assert.ok(sent.every(({ name }) => name.startsWith('eval')));
   assert.deepEqual(await client.keys(`${prefix}*`), []);
