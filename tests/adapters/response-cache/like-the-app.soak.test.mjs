@@ -27,7 +27,7 @@ for (const way of longer([], WAYS)) {
 
 for (const stream of longer([], ['flowing', 'failing'])) {
   test(`responseCache passes on a stream that is ${stream} early, in Fastify`, (t) => {
-    const wanted = { control: 'max-age=60', reply: 'small', read: 'text', stream };
+    const wanted = { control: 'max-age=3600', reply: 'small', read: 'text', stream };
     return assertAlike(t, { way: 'Fastify', folder, seeds: seedsWith('proxy', wanted) });
   });
 }

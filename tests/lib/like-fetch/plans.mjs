@@ -99,12 +99,12 @@ function drawRequest(random, history, kind) {
   const method = history === 'none' ? random.pick(METHODS) : 'GET';
   const isRedirected = history === 'none' && random.happens(0.3);
   const controls = {
-    none: ['', 'no-store', 'max-age=60', 'max-age=60', 'no-cache'],
-    fresh: ['max-age=60'],
+    none: ['', 'no-store', 'max-age=3600', 'max-age=3600', 'no-cache'],
+    fresh: ['max-age=3600'],
     confirmed: ['no-cache'],
-    outdated: ['no-store', 'max-age=60', 'no-cache'],
-    refreshed: ['max-age=60'],
-    stale: ['no-store', 'max-age=60', 'no-cache'],
+    outdated: ['no-store', 'max-age=3600', 'no-cache'],
+    refreshed: ['max-age=3600'],
+    stale: ['no-store', 'max-age=3600', 'no-cache'],
   };
   const bodies = kind === 'proxy' ? ['none', 'string', 'bytes'] : BODIES;
   return {

@@ -196,6 +196,12 @@ export const REMOVALS = {
     model.step.isMixed ||= world.interruption !== undefined;
     model.delete(name);
     model.delete(name, 'invalidated');
+    // A listener's write with the held tag is refused too, and removes the value of its key.
+    const isRefused = (other) =>
+      model.step.possible.some(
+        ([written, entry]) => written === other && tagged(tag)(other, entry),
+      );
+    if (!isOfKey) model.step.removals.push(['invalidated', isRefused]);
     const changes = isOfKey ? { keys: [key] } : { tags: [tag] };
     await cache.invalidating(namesLate ? { replicaLag: 0 } : changes, async (write) => {
       if (namesLate) await (isOfKey ? write.delete(key) : write.invalidateTags(tag));
