@@ -31,6 +31,9 @@ export interface Additions {
   statusFor(head: Head): string | undefined;
 }
 
+/** A hit has its status already. It only needs {@link withStricterControl}. */
+export const OF_USERS_HIT: Additions = { isForUser: true, statusFor: () => undefined };
+
 const NAME = 'cache-status';
 
 /** The fields that decide whether a response is stored. */
@@ -45,11 +48,12 @@ export function addToHead(target: object, additions: Additions): () => void {
   }
   const wasHooked = hasHooks(response);
   let isDue = true;
-  const adding = (...given: unknown[]): unknown => {
+  const adding = (...passed: unknown[]): unknown => {
     if (!isDue || response.headersSent) {
-      return writeHead.apply(response, given);
+      return writeHead.apply(response, passed);
     }
     isDue = false;
+    const given = additions.isForUser ? withStricterControl(response, passed) : passed;
     const headers = withGiven(FieldMap.ofNode(response.getHeaders()), given);
     new StatusField(response, { status: Number(given[0]), headers }, additions).start(wasHooked);
     // Once a field is set, Node no longer takes a list of pairs.
@@ -64,6 +68,21 @@ export function addToHead(target: object, additions: Additions): () => void {
       response.writeHead = writeHead;
     }
   };
+}
+
+/**
+ * A field that is passed to `writeHead` replaces the one that was set. So the `private` that a
+ * user's page gets by default would hide the app's `no-store` or `no-cache` from the browser.
+ */
+function withStricterControl(response: Response, given: unknown[]): unknown[] {
+  const own = String(response.getHeader('cache-control') ?? '');
+  if (!/no-store|no-cache/i.test(own)) {
+    return given;
+  }
+  const control = /no-store|private/i.test(own) ? own : `private, ${own}`;
+  const isPrivate = (it: unknown): it is NodeFields =>
+    (it as NodeFields | undefined)?.['cache-control'] === 'private';
+  return given.map((it) => (isPrivate(it) ? { ...it, 'cache-control': control } : it));
 }
 
 /** The field of one response, while its head is being written. */

@@ -132,6 +132,45 @@ test("user: in Hono, what a handler writes to Node's response is private too", a
   );
 });
 
+/** Apps whose earlier middleware calls `mark` with Node's response, after the handler. */
+const MARKING_LATE = {
+  Hono(options, mark) {
+    const app = new (need(HONO).Hono)().use(async ({ env }, next) => {
+      await next();
+      mark(env.outgoing);
+    });
+    const cached = need('tidecache/hono').routeCache(new TTLCache(), options);
+    return serveHono(app.get('/', cached, (context) => context.text('a')));
+  },
+  async Fastify(options, mark) {
+    const app = need('fastify')().addHook('onSend', async (_, reply) => void mark(reply.raw));
+    const preHandler = need('tidecache/fastify').routeCache(new TTLCache(), options);
+    await app.get('/', { preHandler }, async () => 'a').listen({ host: '127.0.0.1', port: 0 });
+    return app.server;
+  },
+};
+
+for (const [name, start] of Object.entries(MARKING_LATE)) {
+  test(`user: in ${name}, private hides no stricter field on Node's response`, async (t) => {
+    let own;
+    const mark = (response) => own && response.setHeader('cache-control', own);
+    const get = await clientOf(t, await start({ ttl: '1h', user: () => 1 }, mark));
+    for (const [control, headers, sent, said] of [
+      [undefined, {}, 'private', /;stored/],
+      [undefined, {}, 'private', /;hit/],
+      ['no-store', {}, 'no-store', /;hit/],
+      ['no-cache', {}, 'private, no-cache', /;hit/],
+      ['no-store', { 'if-match': '*' }, 'no-store', /;fwd=/],
+      ['no-store', { 'x-other': 'page' }, 'no-store', /;detail=no-store$/],
+    ]) {
+      own = control;
+      const response = await get('/', headers);
+      assert.equal(response.fields['cache-control'], sent);
+      assert.match(response.said, said);
+    }
+  });
+}
+
 test('user: routeCache throws unless it is a function', () => {
   const wrong = () => need('tidecache/express').routeCache(new TTLCache(), { user: 'id' });
   assert.throws(wrong, { code: 'ERR_CACHE_INVALID_ARGUMENT', message: /user/ });

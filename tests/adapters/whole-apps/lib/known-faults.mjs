@@ -198,4 +198,24 @@ export const KNOWN_FAULTS = [
     config: { identity: 'bearer', auth: BEFORE, shows: 'user', namesUser: 'id' },
     steps: [signIn('ada'), [{ who: 'ada', how: 'if-match' }], EXPECT_HITS],
   },
+  {
+    rule: "a user's private does not replace no-store on Node's response",
+    frameworks: BOTH,
+    config: {
+      namesUser: 'id',
+      auth: BEFORE,
+      mark: { ...BEFORE, what: 'no-store', only: 'personal', when: 'late', isOnNode: true },
+    },
+    steps: [signIn('ada'), get('ada')],
+  },
+  {
+    rule: "a user's hit keeps the lifetime on Node's response",
+    frameworks: BOTH,
+    config: {
+      namesUser: 'id',
+      auth: BEFORE,
+      lifetime: { ...BEFORE, what: 'max-age=60', when: 'early', isOnNode: true },
+    },
+    steps: [signIn('ada'), EXPECT_HITS],
+  },
 ];
