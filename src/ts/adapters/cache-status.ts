@@ -6,8 +6,10 @@
  * the status is worked out again after each such call.
  */
 
+import { members } from '../http/rules/fields.js';
 import { FieldMap, type NodeFields } from './field-map.js';
 import type { Head } from './heads.js';
+import { forbidsReuse } from './lifetimes.js';
 import { hasHooks, withGiven } from './written-head.js';
 
 type Method = (...given: unknown[]) => unknown;
@@ -31,7 +33,7 @@ export interface Additions {
   statusFor(head: Head): string | undefined;
 }
 
-/** A hit has its status already. It only needs {@link withStricterControl}. */
+/** For a user's hit with a bare `private`, which only needs {@link withStricterControl}. */
 export const OF_USERS_HIT: Additions = { isForUser: true, statusFor: () => undefined };
 
 const NAME = 'cache-status';
@@ -76,10 +78,12 @@ export function addToHead(target: object, additions: Additions): () => void {
  */
 function withStricterControl(response: Response, given: unknown[]): unknown[] {
   const own = String(response.getHeader('cache-control') ?? '');
-  if (!/no-store|no-cache/i.test(own)) {
+  if (!forbidsReuse(own)) {
     return given;
   }
-  const control = /no-store|private/i.test(own) ? own : `private, ${own}`;
+  // `private="Set-Cookie"` would let a CDN store the page.
+  const isUnshared = members(own).some((it) => /^(no-store|private)$/i.test(it));
+  const control = isUnshared ? own : `private, ${own}`;
   const isPrivate = (it: unknown): it is NodeFields =>
     (it as NodeFields | undefined)?.['cache-control'] === 'private';
   return given.map((it) => (isPrivate(it) ? { ...it, 'cache-control': control } : it));

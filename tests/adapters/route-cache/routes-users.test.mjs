@@ -160,6 +160,8 @@ for (const [name, start] of Object.entries(MARKING_LATE)) {
       [undefined, {}, 'private', /;hit/],
       ['no-store', {}, 'no-store', /;hit/],
       ['no-cache', {}, 'private, no-cache', /;hit/],
+      ['private, max-age=0', {}, 'private, max-age=0', /;hit/],
+      ['private="Set-Cookie"', {}, 'private, private="Set-Cookie"', /;hit/],
       ['no-store', { 'if-match': '*' }, 'no-store', /;fwd=/],
       ['no-store', { 'x-other': 'page' }, 'no-store', /;detail=no-store$/],
     ]) {

@@ -200,7 +200,7 @@ export const KNOWN_FAULTS = [
   },
   {
     rule: "a user's private does not replace no-store on Node's response",
-    frameworks: BOTH,
+    frameworks: ['hono'],
     config: {
       namesUser: 'id',
       auth: BEFORE,
@@ -210,7 +210,7 @@ export const KNOWN_FAULTS = [
   },
   {
     rule: "a user's hit keeps the lifetime on Node's response",
-    frameworks: BOTH,
+    frameworks: ['hono'],
     config: {
       namesUser: 'id',
       auth: BEFORE,
