@@ -224,3 +224,23 @@ virtualTest('refreshes that end immediately take no weak references', async (t) 
   await elapse(1000);
   assert.deepEqual([cache.getStats().loads > 10, weak.mock.callCount()], [true, 0]);
 });
+
+virtualTest('refreshes without a timeout share one timer, which close clears', async (t) => {
+  const cache = new TTLCache();
+  await cache.set('k', 'old', WINDOWS);
+  await elapse(20);
+  const [set, clear] = ['setTimeout', 'clearTimeout'].map((one) => t.mock.method(globalThis, one));
+  for (let call = 0; call < 100; call++) await cache.getOrSet('k', ignore);
+  assert.deepEqual([cache.getStats().loads > 10, set.mock.callCount()], [true, 1]);
+  await cache.close();
+  const [{ result: timer }] = set.mock.calls;
+  assert.ok(clear.mock.calls.some((call) => call.arguments[0] === timer));
+});
+
+virtualTest('lost refreshes are collected whenever they begin', async () => {
+  const [cache, requests] = [new TTLCache(), []];
+  for (let key = 0; key < 20; key++) await whenStale(cache, `${key}`, lostLoader(requests), {});
+  await elapse(200);
+  await untilFreed(requests);
+  assert.equal(cache.getStats().loads, 20);
+});
