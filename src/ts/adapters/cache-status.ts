@@ -33,7 +33,7 @@ export interface Additions {
   statusFor(head: Head): string | undefined;
 }
 
-/** For a user's hit with a bare `private`, which only needs {@link withStricterControl}. */
+/** A user's hit has its status already, but middleware may still change its `Cache-Control`. */
 export const OF_USERS_HIT: Additions = { isForUser: true, statusFor: () => undefined };
 
 const NAME = 'cache-status';

@@ -132,18 +132,20 @@ test("user: in Hono, what a handler writes to Node's response is private too", a
   );
 });
 
-/** Apps whose earlier middleware calls `mark` with Node's response, after the handler. */
+/** Apps whose earlier middleware calls `mark` after the handler, and `early` before it. */
 const MARKING_LATE = {
-  Hono(options, mark) {
+  Hono(options, mark, early) {
     const app = new (need(HONO).Hono)().use(async ({ env }, next) => {
+      early?.(env.outgoing);
       await next();
       mark(env.outgoing);
     });
     const cached = need('tidecache/hono').routeCache(new TTLCache(), options);
     return serveHono(app.get('/', cached, (context) => context.text('a')));
   },
-  async Fastify(options, mark) {
+  async Fastify(options, mark, early) {
     const app = need('fastify')().addHook('onSend', async (_, reply) => void mark(reply.raw));
+    app.addHook('onRequest', async (_, reply) => void early?.(reply.raw));
     const preHandler = need('tidecache/fastify').routeCache(new TTLCache(), options);
     await app.get('/', { preHandler }, async () => 'a').listen({ host: '127.0.0.1', port: 0 });
     return app.server;
@@ -168,6 +170,17 @@ for (const [name, start] of Object.entries(MARKING_LATE)) {
       own = control;
       const response = await get('/', headers);
       assert.equal(response.fields['cache-control'], sent);
+      assert.match(response.said, said);
+    }
+  });
+
+  test(`user: in ${name}, a page is private if middleware removes its field again`, async (t) => {
+    const early = (response) => response.setHeader('cache-control', 'max-age=60');
+    const mark = (response) => response.removeHeader('cache-control');
+    const get = await clientOf(t, await start({ ttl: '1h', user: () => 1 }, mark, early));
+    for (const said of [/;stored/, /;hit/]) {
+      const response = await get('/');
+      assert.equal(response.fields['cache-control'], 'private');
       assert.match(response.said, said);
     }
   });
