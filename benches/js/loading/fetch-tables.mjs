@@ -19,9 +19,9 @@ const ratioOf = ({ times }, workload, who, rival = LRU) =>
   times[rival in times ? rival : LRU][workload] / times[who][workload];
 
 /**
- * Prints and returns the tables: `cases` has each ratio and the totals of all our contestants, and
- * `means` only the totals of this build. A row has a `runtime`, a `job`, and `times` by contestant
- * and workload. A runtime counts only if all four jobs have run in it.
+ * Prints each ratio and the totals of all our contestants, and returns the totals of this build as
+ * `means`. A row has a `runtime`, a `job`, and `times` by contestant and workload. A runtime counts
+ * only if all four jobs have run in it.
  */
 export function fetchTablesOf(rows, builds) {
   const usual = rows.filter(({ job }) => USUAL_JOBS.includes(job));
@@ -44,10 +44,10 @@ export function fetchTablesOf(rows, builds) {
     [`${HEAD} in ${runtime}`, ...builds],
     ...TOTALS.map((total) => [total[0], ...builds.map((who) => totalOf(total, jobs, who))]),
   ]);
-  const cases = [...byCase, ...totals].map(([heads, ...lines]) => {
+  for (const [heads, ...lines] of [...byCase, ...totals]) {
     console.log();
-    return printTable(heads, lines);
-  });
+    printTable(heads, lines);
+  }
   console.log(`In parentheses: with ${PLAIN_LRU.slice(1, -1)} as the rival.`);
   const means = {
     heads: [HEAD, ...runtimes.map(([runtime]) => runtime)],
@@ -56,7 +56,7 @@ export function fetchTablesOf(rows, builds) {
       ...runtimes.map(([, jobs]) => totalOf(total, jobs, OURS)),
     ]),
   };
-  return { cases, means: [means] };
+  return { means: [means] };
 }
 
 /** Returns a total against the rival that does the same work, and against the plain one. */

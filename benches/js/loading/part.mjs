@@ -72,9 +72,9 @@ export async function runLoading(options) {
       times: mediansOf(results[at]),
     }));
     const [times, ratios, memory] = tablesOf(rows, large, peaks, before !== undefined);
-    const { cases = [], means } = fetchTablesOf(rows, Object.keys(folders));
+    const { means } = fetchTablesOf(rows, Object.keys(folders));
     return {
-      tables: [times, ratios, ...cases],
+      tables: [times, ratios],
       means,
       details: [memory],
       compared: rows.flatMap(comparisonsOf),
