@@ -187,7 +187,8 @@ test('a client that reads nothing does not block other clients', () =>
   withNative(threads(3), async (native) => {
     const wire = native.connect();
     const keys = Array.from({ length: 8 }, (_, at) => `long:${at}`);
-    for (const key of keys) await wire.say(command(['SET', key, LONG])).heard('+OK\r\n');
+    wire.say(Buffer.concat(keys.map((key) => command(['SET', key, LONG]))));
+    await wire.heard('+OK\r\n'.repeat(keys.length));
     wire.socket.pause();
     wire.say(
       Buffer.concat(Array.from({ length: 2_000 }, (_, at) => command(['GET', keys[at % 8]]))),
