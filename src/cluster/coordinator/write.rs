@@ -16,7 +16,7 @@
 //! floor rises during the second round, because of a clear or of a replica that forgot a newer
 //! write, there is another round.
 //!
-//! A write that its own client has replaced starts no further round (`order.rs`).
+//! A set or delete starts a further round only in its turn among those of its key (`order.rs`).
 //!
 //! A loaded value is written in one round with the version of its lease. If replicas refuse it, it
 //! is not stored, and silent nodes are waited for until a third of the timeout. A clear is a write
@@ -53,6 +53,8 @@ pub(super) struct Write {
     /// Whether the clock was reset and the first round started again.
     has_restarted: bool,
     standing: Standing,
+    /// How many later clears of its key are running.
+    pub(super) later_clears: u32,
     removed: bool,
     is_done: bool,
 }
@@ -61,11 +63,19 @@ pub(super) struct Write {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Standing {
     Newest,
+    /// It is the newest and needs a further round. Earlier ones may start theirs first.
+    Ready,
     /// A later one has begun.
     Replaced,
-    /// It would need another version, and waits for a later write instead. If it has the answers
-    /// for a further round, this is the version of that round.
+    /// It needs another version, and waits for its turn or for a later write to succeed. If it has
+    /// the answers for a further round, this version would do for that round.
     Waiting(Option<Version>),
+    /// It is its turn: the next event starts its further round.
+    Due {
+        is_newest: bool,
+    },
+    /// A later one has succeeded with this version. This delete only waits for its own result.
+    Overwritten(Version),
 }
 
 #[derive(Debug)]
@@ -115,6 +125,7 @@ impl Write {
             rounds_max: ROUNDS_MAX,
             has_restarted: false,
             standing: Standing::Newest,
+            later_clears: 0,
             removed: false,
             is_done: false,
         }
@@ -138,6 +149,32 @@ impl Write {
         }
     }
 
+    /// Whether it has the answers for a further round, and no running clear has replaced it.
+    pub(super) const fn wants_round(&self) -> bool {
+        matches!(self.standing, Standing::Ready | Standing::Waiting(Some(_)))
+            && self.later_clears == 0
+    }
+
+    /// Lets the next event start its further round.
+    pub(super) const fn grant_round(&mut self, is_newest: bool) {
+        self.standing = Standing::Due { is_newest };
+    }
+
+    /// Records that a later write has succeeded. Returns its own outcome, if that is known.
+    pub(super) fn overwrite(&mut self, version: Version) -> Option<Outcome> {
+        self.standing = Standing::Overwritten(version);
+        let is_delete = matches!(self.subject, Subject::Record { value: None, .. });
+        let answers = self.replicas.iter().filter(|it| it.state != WriteState::Waiting).count();
+        // Over HTTP, the answers to the later write can overtake those that report the removal.
+        let lacks_answers = self.has_begun() && answers < self.needed;
+        let may_have_removed = is_delete && !self.removed && lacks_answers;
+        (!may_have_removed).then(|| self.succeed_with(version))
+    }
+
+    pub(super) fn has_begun(&self) -> bool {
+        self.version != Version::ZERO
+    }
+
     /// Returns the version that W replicas have to reach, if it leaves that to a later write.
     pub(super) const fn awaited(&self) -> Option<Version> {
         if let Standing::Waiting(version) = self.standing { version } else { None }
@@ -153,7 +190,7 @@ impl Write {
     }
 
     /// Ends it, since a quorum has this version or a higher one.
-    pub(super) const fn succeed_with(&mut self, version: Version) -> Outcome {
+    const fn succeed_with(&mut self, version: Version) -> Outcome {
         self.is_done = true;
         Outcome::Stored { version, rounds: self.round, removed: self.removed }
     }
@@ -254,14 +291,20 @@ impl Write {
         self.replicas.iter().filter_map(early).chain(patience).min()
     }
 
-    /// Returns the failure of a write at its deadline.
+    /// Returns the outcome of a write at its deadline.
     pub(super) fn expire(&mut self, exchange: &Exchange) -> Outcome {
+        if let Standing::Overwritten(version) = self.standing {
+            return self.succeed_with(version);
+        }
         self.is_done = true;
         self.failure(exchange)
     }
 
     /// After a successful write, stores hints for the replicas that missed it.
     pub(super) fn leave_hints(&self, exchange: &mut Exchange) {
+        if matches!(self.standing, Standing::Overwritten(_)) {
+            return;
+        }
         let mut missed = None;
         for &WriteReplica { node, state, .. } in &self.replicas {
             if let WriteState::Waiting | WriteState::Early(_) | WriteState::Failed(_) = state {
@@ -274,6 +317,14 @@ impl Write {
     }
 
     fn judge(&mut self, exchange: &mut Exchange) -> Option<Outcome> {
+        match self.standing {
+            Standing::Overwritten(version) => return self.overwrite(version),
+            Standing::Due { is_newest } => {
+                self.standing = if is_newest { Standing::Newest } else { Standing::Replaced };
+                self.start_round(exchange);
+            }
+            Standing::Newest | Standing::Ready | Standing::Replaced | Standing::Waiting(_) => {}
+        }
         self.dial(exchange);
         let outcome = self.advance(exchange)?;
         self.is_done = true;
@@ -303,7 +354,7 @@ impl Write {
                 return Some(self.failure(exchange));
             }
             exchange.wants_time = true;
-            return self.start_round(exchange);
+            return self.ask_for_round(exchange);
         }
         if acks >= self.needed {
             return Some(self.succeed_with(self.version));
@@ -349,7 +400,7 @@ impl Write {
         for version in observed {
             exchange.clock.observe(version);
         }
-        self.start_round(exchange)
+        self.ask_for_round(exchange)
     }
 
     /// Whether this removes a marker with a version that is too old for a replica that took it.
@@ -366,20 +417,25 @@ impl Write {
         })
     }
 
-    fn start_round(&mut self, exchange: &mut Exchange) -> Option<Outcome> {
-        match self.standing {
-            Standing::Newest => {}
-            Standing::Replaced => {
-                self.standing = Standing::Waiting(Some(exchange.tick()));
-                return None;
-            }
-            Standing::Waiting(_) => return None,
+    /// A clear starts its further round immediately. A set or delete waits for its turn.
+    fn ask_for_round(&mut self, exchange: &mut Exchange) -> Option<Outcome> {
+        if matches!(self.subject, Subject::Floor { .. }) {
+            self.start_round(exchange);
+            return self.judge(exchange);
         }
+        if self.standing == Standing::Newest {
+            self.standing = Standing::Ready;
+        } else if self.standing == Standing::Replaced {
+            self.standing = Standing::Waiting(Some(exchange.tick()));
+        }
+        None
+    }
+
+    fn start_round(&mut self, exchange: &mut Exchange) {
         exchange.stats.second_rounds += 1;
         self.round += 1;
         self.version = exchange.tick();
         self.send_all(exchange);
-        self.judge(exchange)
     }
 
     /// Requests new connections if there is no quorum without them, or only with a replica that is

@@ -3,7 +3,7 @@
 use std::assert_matches;
 
 use tidecache::internals::cluster::{Action, Input, Outcome, Purpose};
-use tidecache::internals::wire::{Reply, Version};
+use tidecache::internals::wire::{Reply, Request, Version};
 
 use super::harness::{Alone, WALL_MS, config, fill_of, put_of, version};
 
@@ -19,11 +19,32 @@ fn last_round(alone: &Alone) -> Sent {
     Sent([0, 1, 2].map(|node| alone.last(node).0), alone.written(0))
 }
 
+/// Returns a round of puts or deletes by its position among all that were sent.
+fn round_at(alone: &Alone, at: usize) -> Sent {
+    let puts = [0, 1, 2].map(|node| {
+        let mut puts = alone.sent.iter().filter_map(|sent| match sent.3 {
+            Request::Put { version, .. } if sent.0 == node => Some((sent.1, version)),
+            _ => None,
+        });
+        puts.nth(at).expect("it was sent")
+    });
+    Sent(puts.map(|(id, _)| id), puts[0].1)
+}
+
 /// Lets two of the three nodes answer.
 fn answer(alone: &mut Alone, sent: &Sent, reply: &Reply) {
     for node in 0..2 {
         alone.handle(Input::Reply { node, id: sent.0[node as usize], reply: reply.clone() });
     }
+}
+
+fn answer_all(alone: &mut Alone, sent: &Sent, reply: &Reply) {
+    answer(alone, sent, reply);
+    alone.handle(Input::Reply { node: 2, id: sent.0[2], reply: reply.clone() });
+}
+
+fn refused() -> Reply {
+    Reply::Refused { reason: b"too large".to_vec() }
 }
 
 fn newer(ms: u64) -> Reply {
@@ -86,13 +107,102 @@ fn a_write_that_a_later_one_has_overwritten_is_not_repeated_in_a_new_epoch() {
 }
 
 #[test]
-fn a_replaced_write_fails_if_no_later_write_succeeds() {
+fn a_replaced_write_gets_its_second_round_when_the_later_write_fails() {
+    for second in [put_of(b"k"), delete(), clear(b"")] {
+        for fails_first in [false, true] {
+            let mut alone = Alone::greeted(3, 0);
+            let earlier = send(&mut alone, 1, put_of(b"k"));
+            let later = send(&mut alone, 2, second.clone());
+            let mut answers = [(&earlier, newer(1)), (&later, refused())];
+            answers.rotate_left(usize::from(fails_first));
+            for (sent, reply) in answers {
+                answer_all(&mut alone, sent, &reply);
+            }
+            let second_round = last_round(&alone);
+            answer(&mut alone, &second_round, &Reply::Applied);
+            assert_matches!(alone.done[..], [(2, Outcome::Failed(_)), (1, Outcome::Stored { .. })]);
+        }
+    }
+}
+
+#[test]
+fn a_failed_write_gives_no_round_to_a_write_that_another_has_replaced_too() {
+    let kinds = [delete(), clear(b"")];
+    for (failing, running) in kinds.iter().flat_map(|one| kinds.iter().map(move |it| (one, it))) {
+        let mut alone = Alone::greeted(3, 0);
+        let earlier = send(&mut alone, 1, put_of(b"k"));
+        send(&mut alone, 2, running.clone());
+        let last = send(&mut alone, 3, failing.clone());
+        answer(&mut alone, &earlier, &newer(1));
+        answer_all(&mut alone, &last, &refused());
+        assert_matches!(alone.done[..], [(3, Outcome::Failed(_))]);
+        assert_eq!(alone.count(Purpose::Write), 9);
+    }
+}
+
+#[test]
+fn writes_that_all_need_a_second_round_get_it_in_their_order_and_have_their_own_results() {
     let mut alone = Alone::greeted(3, 0);
-    let earlier = send(&mut alone, 1, put_of(b"k"));
-    send(&mut alone, 2, delete());
-    answer(&mut alone, &earlier, &newer(1));
-    alone.wait(1_000);
-    assert_matches!(alone.done[..], [(1, Outcome::Failed(_)), (2, Outcome::Failed(_))]);
+    let first_rounds = [send(&mut alone, 1, delete()), send(&mut alone, 2, put_of(b"k"))];
+    for sent in &first_rounds {
+        answer(&mut alone, sent, &newer(1));
+    }
+    assert_eq!(alone.count(Purpose::Write), 12);
+    let (removal, put) = (round_at(&alone, 2), round_at(&alone, 3));
+    assert!(version(1) < removal.1 && removal.1 < put.1);
+    answer(&mut alone, &removal, &Reply::Removed);
+    assert_matches!(alone.done[..], [(1, Outcome::Stored { removed: true, .. })]);
+    answer(&mut alone, &put, &Reply::Applied);
+    assert_eq!(stored(&alone), [1, 2]);
+}
+
+#[test]
+fn a_write_gets_no_second_round_while_a_later_one_can_succeed_in_its_first() {
+    let mut alone = Alone::greeted(3, 0);
+    let [first, _, last] = [1, 2, 3].map(|id| send(&mut alone, id, put_of(b"k")));
+    answer(&mut alone, &first, &newer(1));
+    answer(&mut alone, &last, &newer(1));
+    assert_eq!(alone.count(Purpose::Write), 12);
+}
+
+#[test]
+fn a_write_does_not_outlast_a_later_one_that_succeeds_with_a_third() {
+    let mut alone = Alone::greeted(3, 0);
+    let [first, second] = [1, 2].map(|id| send(&mut alone, id, put_of(b"k")));
+    send(&mut alone, 3, put_of(b"k"));
+    answer(&mut alone, &second, &newer(1));
+    let last = send(&mut alone, 4, put_of(b"k"));
+    answer(&mut alone, &first, &newer(2));
+    answer(&mut alone, &last, &newer(2));
+    assert_eq!(stored(&alone), [1, 2]);
+}
+
+#[test]
+fn a_delete_reports_its_removal_although_a_later_write_is_answered_first() {
+    for second in [put_of(b"k"), delete(), clear(b"")] {
+        let mut alone = Alone::greeted(3, 0);
+        let earlier = send(&mut alone, 1, delete());
+        let later = send(&mut alone, 2, second);
+        answer(&mut alone, &later, &Reply::Applied);
+        answer(&mut alone, &earlier, &Reply::Removed);
+        assert_matches!(alone.done[..], [(2, _), (1, Outcome::Stored { removed: true, .. })]);
+    }
+}
+
+#[test]
+fn a_delete_that_a_later_write_has_overwritten_succeeds_whatever_its_answers_are() {
+    for reply in [Some(newer(1)), Some(refused()), None] {
+        let mut alone = Alone::greeted(3, 0);
+        let earlier = send(&mut alone, 1, delete());
+        let later = send(&mut alone, 2, put_of(b"k"));
+        answer(&mut alone, &later, &Reply::Applied);
+        match reply {
+            Some(reply) => answer(&mut alone, &earlier, &reply),
+            None => alone.wait(1_000),
+        }
+        alone.coordinator.validate();
+        assert_eq!((alone.count(Purpose::Write), stored(&alone)), (6, vec![2, 1]));
+    }
 }
 
 #[test]
@@ -108,7 +218,7 @@ fn the_writes_of_a_key_that_always_has_a_later_one_succeed() {
     answer(&mut alone, &sent[9], &newer(10));
     let second_round = last_round(&alone);
     answer(&mut alone, &second_round, &Reply::Applied);
-    assert_eq!((stored(&alone), alone.count(Purpose::Write)), (Vec::from_iter(0..10), 33));
+    assert_eq!((stored(&alone), alone.count(Purpose::Write)), (Vec::from_iter(0..10), 36));
 }
 
 #[test]
