@@ -125,7 +125,8 @@ test('clear: a gateway answers later calls of the connection meanwhile', async (
   const server = await startFilled(t);
   const proxy = await startProxy(t, server);
   const cache = await WAYS['a gateway'](t, proxy.port);
-  proxy.delay(15);
+  // The scans have over a dozen round trips, and later calls wait for 250 ms of them.
+  proxy.delay(50);
   const clearing = cache.clear().then(() => 'cleared');
   assert.equal(await Promise.race([clearing, cache.set('k', 1)]), true);
   proxy.delay(0);

@@ -8,6 +8,11 @@
 import { connectionError } from '../links/errors.js';
 import type { ClearStep } from './store.js';
 
+/** Returns for how long later calls with this timeout wait for a `clear` that has begun. */
+export function clearWaitMs(timeoutMs: number): number {
+  return Math.min(timeoutMs / 4, 250);
+}
+
 /** The steps of one `clear`. */
 export class ClearProgress {
   #next: ClearStep | undefined;

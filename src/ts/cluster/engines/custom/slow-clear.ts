@@ -7,10 +7,9 @@
 
 import { onAbort, within } from '../../../base/waiting.js';
 import { connectionError } from '../../links/errors.js';
+import { clearWaitMs } from '../clear-progress.js';
 import type { CallSignal, ClearStep } from '../store.js';
 
-/** How long a step waits before its read. Later calls of the cache wait for the first step. */
-const WAIT_MS_MAX = 250;
 /** How many timeouts the driver's `clear` may take. */
 const TIMEOUTS_MAX = 10;
 
@@ -69,7 +68,8 @@ async function isDone(running: RunningClear, calls: ClearCalls, signal: CallSign
     throw connectionError(`the driver did not answer within ${TIMEOUTS_MAX * timeoutMs} ms`);
   }
   await Promise.race([sent, done]);
-  const isQuick = await within(Math.min(timeoutMs / 4, WAIT_MS_MAX), done);
+  // Later calls of the cache wait for the first step.
+  const isQuick = await within(clearWaitMs(timeoutMs), done);
   if (isQuick === true) {
     return true;
   }
