@@ -101,6 +101,7 @@ for (const storage of ['values', 'bytes']) {
 
   test(`a load invalidates other caches only with fresh: true (${storage})`, async () => {
     const { channel, a, b } = await pair();
+    const { posted } = channel;
     let loads = 0;
     const read = async (cache, options) => {
       await cache.getOrSet('config', () => `load ${++loads}`, options);
@@ -109,7 +110,7 @@ for (const storage of ['values', 'bytes']) {
     };
     for (let turns = 0; turns < 5; turns++) for (const cache of [a, b]) await read(cache);
     assert.equal(loads, 2);
-    assert.equal(channel.posted, 0);
+    assert.equal(channel.posted, posted);
     await read(a, { fresh: true });
     assert.deepEqual([await a.get('config'), await b.get('config')], ['load 3', undefined]);
     // A cache that has loaded a value still receives invalidations for it.

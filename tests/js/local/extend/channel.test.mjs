@@ -17,13 +17,15 @@ const { TTLCache } = await load();
 const { broadcast, joinBy } = await load('tidecache/channel');
 const wrong = { code: 'ERR_CACHE_INVALID_ARGUMENT' };
 
-/** Returns `count` started caches on one channel. */
+/** Returns `count` started caches on one channel, whose joins are delivered and not counted. */
 async function tabs(channel, count, options = {}) {
   const caches = Array.from(
     { length: count },
     () => new TTLCache({ channel: joinBy(channel.join()), ...options }),
   );
   for (const cache of caches) await cache.start();
+  channel.deliverAll();
+  channel.posted = 0;
   return caches;
 }
 
@@ -144,8 +146,8 @@ async function warmedDuring(change, isChangeFirst) {
   const newcomer = new TTLCache({ ...options, channel: warm });
   const started = newcomer.start();
   await turn();
-  // The writer gets the new cache's hello message while it is still empty.
-  channel.deliver(0);
+  // Both caches get the new cache's join. The writer gets its hello while it is still empty.
+  for (let count = 0; count < 3; count++) channel.deliver(0);
   await change(writer);
   const [toHolder, toNewcomer] = channel.waiting.splice(-2);
   time += 10;

@@ -70,7 +70,9 @@ function inTabs(name, work) {
       await elapse(ms);
       channel.deliverAll();
     };
-    await work({ channel, open, deliver, writer: await open(), other: await open() });
+    const [writer, other] = [await open(), await open()];
+    channel.deliverAll();
+    await work({ channel, open, deliver, writer, other });
     await Promise.all(tabs.map((tab) => tab.close()));
   });
 }
@@ -144,10 +146,11 @@ inTabs('other tabs hold the row during replicaLag', async ({ writer, other, deli
   assert.equal(await countStored(other), 2);
 });
 
-inTabs('a tab that opens during the write drops the row at the next renewal', async (world) => {
+inTabs('a new tab whose join is lost drops the row at the next renewal', async (world) => {
   await beginWrite(world.writer, CHANGES);
   await world.deliver();
   const late = await world.open();
+  world.channel.waiting.length = 0;
   await read(late, 'old');
   await world.deliver(2500);
   assert.equal(await countStored(late), 0);

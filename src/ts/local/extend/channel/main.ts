@@ -38,11 +38,13 @@ export interface ChannelOptions {
  */
 export function broadcast(name: string, options?: ChannelOptions): Attachable {
   readString(name, 'name');
-  return join(() => openBroadcast(`tidecache/channel/${name}`), options);
+  const open = (): CacheChannel => openBroadcast(`tidecache/channel/${name}`);
+  return join(open, options, () => openBroadcast(`tidecache/joins/${name}`));
 }
 
 /**
- * Returns a `channel` option for a transport that the application provides.
+ * Returns a `channel` option for a transport that the application provides. Each cache posts a
+ * message when it starts, which asks the others for the holds of `invalidating`.
  * @throws {TypeError} `ERR_CACHE_INVALID_ARGUMENT`: `post` or `onMessage` is missing, or an option
  * is unknown.
  */
@@ -53,11 +55,15 @@ export function joinBy(channel: CacheChannel, options?: ChannelOptions): Attacha
   return join(() => channel, options);
 }
 
-function join(open: () => CacheChannel, options: ChannelOptions = {}): Attachable {
+function join(
+  open: () => CacheChannel,
+  options: ChannelOptions = {},
+  openJoins?: () => CacheChannel,
+): Attachable {
   checkNames(options, ['warm', 'warmTimeout']);
   const wait = milliseconds(options.warmTimeout ?? '500ms', 'warmTimeout');
   const warmMs = readFlag(options.warm ?? false, 'warm') ? wait : 0;
-  return once(() => new Member(open, warmMs));
+  return once(() => new Member(open, warmMs, openJoins));
 }
 
 /**

@@ -4,7 +4,7 @@
  *
  * A receiver discards a whole message that has an unknown kind of change. An `expire` has no kind
  * of its own: it is written as the same `set` twice. No two changes of a cache have the same
- * version otherwise. Versions before 0.14.0 discard the message `hold`.
+ * version otherwise. Versions before 0.14.0 discard the messages `hold`, `join` and `held`.
  */
 
 import { plainBytes, Reader, Writer } from '../../../base/bytes-io.js';
@@ -35,6 +35,10 @@ export interface State {
 export type Message = { readonly from: number } & (
   | { readonly type: 'changes'; readonly changes: readonly Change[] }
   | { readonly type: 'hold'; readonly version: number; readonly notice: HoldNotice }
+  // Every new cache says `join`. The others answer with a `held` for each hold that they know of.
+  // Its `from` is the cache that has the write, whoever sends it.
+  | { readonly type: 'join' }
+  | { readonly type: 'held'; readonly to: number; readonly notice: HoldNotice }
   // A new cache says `hello`. The others answer with their recent removals and an `offer`.
   | { readonly type: 'hello' }
   | { readonly type: 'past'; readonly removals: Removals }
@@ -44,7 +48,17 @@ export type Message = { readonly from: number } & (
 );
 
 const KINDS: readonly ChangeKind[] = ['set', 'delete', 'clear', 'tag'];
-const TYPES = ['changes', 'hello', 'offer', 'fetch', 'state', 'past', 'hold'] as const;
+const TYPES = [
+  'changes',
+  'hello',
+  'offer',
+  'fetch',
+  'state',
+  'past',
+  'hold',
+  'join',
+  'held',
+] as const;
 
 /** Encodes a message. */
 export function writeMessage(message: Message): Uint8Array {
@@ -71,9 +85,11 @@ export function writeMessage(message: Message): Uint8Array {
   } else if (message.type === 'hold') {
     writer.f64(message.version);
     writeNotice(writer, message.notice);
-  } else if (message.type !== 'hello') {
+  } else if ('to' in message) {
     writer.f64(message.to);
-    if (message.type === 'state') {
+    if (message.type === 'held') {
+      writeNotice(writer, message.notice);
+    } else if (message.type === 'state') {
       writer.bytes(message.snapshot);
       writer.u32(message.versions.length);
       message.versions.forEach((version) => {
@@ -115,6 +131,7 @@ export function readMessage(data: unknown): Message | undefined {
 function readBody(reader: Reader, type: Message['type'], from: number): Message {
   switch (type) {
     case 'hello':
+    case 'join':
       return { type, from };
     case 'changes':
       return { type, from, changes: withExpires(reader.list(() => readChange(reader))) };
@@ -122,6 +139,8 @@ function readBody(reader: Reader, type: Message['type'], from: number): Message 
       return { type, from, removals: new Map(reader.list(() => [reader.text(), reader.f64()])) };
     case 'hold':
       return { type, from, version: readVersion(reader), notice: readNotice(reader) };
+    case 'held':
+      return { type, from, to: reader.f64(), notice: readNotice(reader) };
     case 'offer':
     case 'fetch':
       return { type, from, to: reader.f64() };
