@@ -124,6 +124,13 @@ for (const transport of Object.keys(TRANSPORTS)) {
       await clearing;
     });
   }
+
+  test(`clear: several long ones at once fail no call: ${transport}`, async (t) => {
+    await using cache = await newCache(t, transport, { wipeMs: 500, timeout: 1000 });
+    const clears = Array.from({ length: 6 }, () => cache.clear());
+    const [isStored] = await Promise.all([cache.set('k', 1), ...clears]);
+    assert.equal(isStored, true);
+  });
 }
 
 test('clear: in an edge worker, no call of another request waits for it', async (t) => {
