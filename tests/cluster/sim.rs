@@ -101,7 +101,7 @@ fn no_call_fails_while_the_tolerated_number_of_nodes_is_unresponsive() {
     }
 }
 
-/// Each of these seeds has found a defect in the core.
+/// Each of these seeds has found a defect in the core or in the final checks.
 #[test]
 fn guarantees_hold_for_swarm_seeds_that_once_failed() {
     for seed in BROKEN_ONCE {
@@ -252,8 +252,8 @@ fn no_policy_for_popular_keys_causes_fewer_replica_disagreements_than_the_defaul
 }
 
 /// In seed 3324, a reply to a load's first read can be mistaken for another replica's reply to its
-/// second read.
-const BROKEN_ONCE: [u64; 2] = [1_059, 3_324];
+/// second read. In seed 41, a link is replaced seven seconds after the last fault.
+const BROKEN_ONCE: [u64; 3] = [41, 1_059, 3_324];
 
 fn print_failure(seed: u64, report: &Report) {
     let without = left_out().map_or_else(String::new, |rule| {

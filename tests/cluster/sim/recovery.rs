@@ -42,6 +42,12 @@ impl World {
         }
         // Outlasts backoffs, floors that are ahead of the clocks, and the slowest messages.
         self.run_for(6_000 + 4 * self.plan.max_drift_ms + 2 * self.plan.timeout_ms);
+        // A greeting that a partition has dropped is awaited for four seconds. Three seconds after
+        // the last reply in that time, its link counts as silent and is replaced.
+        let end = self.now + 2_000 * MS;
+        while self.now < end && (0..self.plan.clients).any(|client| self.is_unsettled(client)) {
+            self.run_for(100);
+        }
         // A client whose clock has jumped ahead takes all entries for expired. A request makes it
         // sample the nodes' time again.
         for client in 0..self.plan.clients {
@@ -49,6 +55,12 @@ impl World {
             self.request(client, get);
         }
         self.run_for(500);
+    }
+
+    /// Whether a client has a timer or a silent link.
+    fn is_unsettled(&self, client: u32) -> bool {
+        self.clients[client as usize].coordinator.deadline().is_some()
+            || (0..self.plan.nodes).any(|node| self.is_silent(client, node))
     }
 
     /// Checks that reads and writes succeed, that the replicas agree, and that nothing has leaked.
