@@ -1,6 +1,7 @@
 /** A cache that joins a channel while another one has a write of `invalidating`. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
+import { setImmediate as turn } from 'node:timers/promises';
 
 import { beginWrite, slowLoader } from '../../../lib/caches/write-rules.mjs';
 import { load } from '../../../lib/package.mjs';
@@ -250,6 +251,21 @@ test('joinBy: a transport that cannot send yet causes no error at the start', as
   await assertCached(cache);
   await cache.close();
   assert.deepEqual(errors, []);
+});
+
+test('joinBy: a post that rejects is an error event for a change, and none at the start', async () => {
+  const cause = new Error('not connected');
+  const channel = joinBy({ post: () => Promise.reject(cause), onMessage: () => () => {} });
+  const cache = new TTLCache({ channel });
+  const errors = [];
+  cache.on('error', ({ error }) => errors.push(error.cause));
+  await assertCached(cache);
+  await turn();
+  assert.deepEqual(errors, []);
+  await cache.delete('row');
+  await turn();
+  await cache.close();
+  assert.deepEqual(errors, [cause]);
 });
 
 // Chromium discards a page in the back-forward cache if one of its channels gets a message.
