@@ -268,6 +268,48 @@ test('joinBy: a post that rejects is an error event for a change, and none at th
   assert.deepEqual(errors, [cause]);
 });
 
+/** Returns a transport that delivers each message after `steps` microtasks, also to its sender. */
+function fastTransport(steps) {
+  const listeners = new Set();
+  return {
+    async post(message) {
+      for (let step = 0; step < steps; step++) await undefined;
+      for (const listener of [...listeners]) listener(message);
+    },
+    onMessage(listener) {
+      listeners.add(listener);
+      return () => listeners.delete(listener);
+    },
+  };
+}
+
+for (const [name, readMs] of [
+  ['is fast', 0],
+  ['outlasts the hold', 11_000],
+]) {
+  virtualTest(`joinBy: an immediate answer counts if the read of the store ${name}`, async () => {
+    for (let steps = 0; steps < 10; steps++) {
+      const transport = fastTransport(steps);
+      const create = (options) => new TTLCache({ channel: joinBy(transport), ...options });
+      const [writer, other] = [create(), create()];
+      await other.start();
+      await beginWrite(writer, CHANGES);
+      await writer.close();
+      await elapse(1);
+      const { persist, answer } = await slowStore();
+      const late = create({ persist });
+      const started = late.start();
+      if (readMs > 0) await elapse(readMs);
+      answer();
+      await started;
+      await elapse(1);
+      assert.deepEqual(await read(late, 'new'), ['new', 'new'], `after ${steps} microtasks`);
+      assert.equal(await late.get('kept'), 1);
+      await Promise.all([late.close(), other.close()]);
+    }
+  });
+}
+
 // Chromium discards a page in the back-forward cache if one of its channels gets a message.
 test('broadcast: only the caches that have a hold receive a join', async (t) => {
   const open = new Set();
