@@ -142,6 +142,20 @@ inTabs("other tabs pass on a dead writer's hold, and do not prolong it", async (
   await assertCached(other);
 });
 
+inTabs("slow answers from tab to tab do not keep a dead writer's hold alive", async (world) => {
+  let last = await world.open();
+  await beginWrite(world.writer, CHANGES);
+  await world.deliver();
+  await world.writer.close();
+  for (let second = 0; second < 12; second++) {
+    last = await world.open();
+    // The join arrives immediately, and its answers a second later.
+    for (let count = world.channel.waiting.length; count > 0; count--) world.channel.deliver(0);
+    await world.deliver(1000);
+  }
+  await assertCached(last);
+});
+
 inTabs('an answer from before a renewal does not shorten the hold', async (world) => {
   const { writer, channel, open, deliver } = world;
   await beginWrite(writer, CHANGES);

@@ -25,6 +25,8 @@ interface OpenHold {
   /** The last notice, whose `ms` count from `notedAt`. */
   readonly notice: HoldNotice;
   readonly notedAt: number;
+  /** Its end in answers. It omits the delay of an answer, which would add up from tab to tab. */
+  readonly listedUntil: number;
   readonly stopTimer: () => void;
 }
 
@@ -44,8 +46,11 @@ export class RemoteHolds {
     this.#listen = listen;
   }
 
-  /** Applies a notice of the cache `from`. Returns whether its keys and tags are held now. */
-  note(from: number, received: HoldNotice): boolean {
+  /**
+   * Applies a notice of the cache `from`. Returns whether its keys and tags are held now.
+   * `askedAt` is the time of the `join`, if the notice is an answer.
+   */
+  note(from: number, received: HoldNotice, askedAt?: number): boolean {
     const name = `${from} ${received.id}`;
     if (this.#ended.get(name) === true) {
       return false;
@@ -71,7 +76,9 @@ export class RemoteHolds {
     notice.paths.forEach((path) => keys.add(textOf(path)));
     notice.tags.forEach((tag) => tags.add(tag));
     const stopTimer = setIdleTimer(this.#end.bind(this, name), notice.ms);
-    this.#open.set(name, { from, hold, keys, tags, notice, notedAt: this.#host.now(), stopTimer });
+    const notedAt = this.#host.now();
+    const listedUntil = Math.max(before?.listedUntil ?? 0, (askedAt ?? notedAt) + received.ms);
+    this.#open.set(name, { from, hold, keys, tags, notice, notedAt, listedUntil, stopTimer });
     hold?.extend(notice);
     return true;
   }
@@ -79,7 +86,7 @@ export class RemoteHolds {
   /** Returns the cache of each hold, and a notice with all its names and the time it has left. */
   list(): [from: number, notice: HoldNotice][] {
     return [...this.#open.values()].flatMap((open) => {
-      const ms = this.#msLeft(open);
+      const ms = Math.min(this.#msLeft(open), Math.floor(open.listedUntil - this.#host.now()));
       const notice = {
         ...open.notice,
         paths: [...open.keys].map(pathOf),
