@@ -140,6 +140,23 @@ for (const [name, start] of Object.entries(SITES)) {
       }
     });
 
+    test('a copy is no read after the handler has deleted headers', async (t) => {
+      const page = ({ node: { headers } }) => {
+        delete headers[Object.keys(headers)[0]];
+        delete headers.accept;
+        return Object.keys({ ...headers }).includes('accept') ? 'accept' : 'a';
+      };
+      assert.equal(await visits(await start(t, { page }), PHONE, LAPTOP), 'a a!');
+    });
+
+    test('reading all headers but one is no copy', async (t) => {
+      const page = ({ node: { headers } }) => {
+        const names = Object.keys(headers).filter((name) => name !== 'x-forwarded-proto');
+        return Object.fromEntries(names.map((name) => [name, headers[name]]))['user-agent'];
+      };
+      assert.equal(await visits(await start(t, { page }), PHONE, LAPTOP), 'phone laptop');
+    });
+
     test('a copy of rawHeaders is no read, and they look as they did', async (t) => {
       const page = ({ node: { rawHeaders } }) => {
         for (let at = 0; at < rawHeaders.length; at += 2) assert.ok(rawHeaders[at + 1]);

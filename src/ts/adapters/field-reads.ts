@@ -27,7 +27,8 @@ const isCopied = (name: string): boolean => !name.startsWith(':');
 export function interceptRecord(fields: object, listener: ReadListener): void {
   const names = Object.keys(fields);
   if (names.some((name) => WATCHED.has(name))) {
-    new FieldReads(fields, names.filter(isCopied), listener).start();
+    const keys = names.filter(isCopied);
+    new FieldReads(fields, keys, listener).start((key) => WATCHED.has(key));
   }
   const traps = new AbsentReads(fields, listener);
   Object.setPrototypeOf(fields, prototypeWith(Reflect.getPrototypeOf(fields), traps));
@@ -46,8 +47,8 @@ export function interceptList(list: readonly string[], listener: ReadListener): 
       keys.push(String(at + 1));
     }
   }
-  if (hasWatched && Object.isExtensible(list)) {
-    new FieldReads(list, keys, listener).start();
+  if (hasWatched) {
+    new FieldReads(list, keys, listener).start(() => true);
     Object.defineProperties(list, LIST_METHODS);
   }
 }
@@ -114,6 +115,8 @@ class FieldReads {
   readonly #allKeys: readonly string[];
   /** How often a copy that has just ended may read its last key again. */
   #repeatsLeft = 0;
+  /** The keys that only tell a copy. They are intercepted at the first read, which is rare. */
+  #later: string[] = [];
 
   constructor(fields: object, keys: readonly string[], listener: ReadListener) {
     this.#fields = fields;
@@ -122,13 +125,23 @@ class FieldReads {
     this.#allKeys = keys;
   }
 
-  start(): void {
-    for (const key of this.#allKeys) {
-      interceptField(this.#fields, key, this);
+  /** A copy begins with the first key, or with the second if the app has deleted that. */
+  start(isWatched: (key: string) => boolean): void {
+    for (const [at, key] of this.#allKeys.entries()) {
+      if (at < 2 || isWatched(key)) {
+        interceptField(this.#fields, key, this);
+      } else {
+        this.#later.push(key);
+      }
     }
   }
 
   onRead(key: string): void {
+    for (const later of this.#later.splice(0)) {
+      if (Object.hasOwn(this.#fields, later)) {
+        interceptField(this.#fields, later, this);
+      }
+    }
     if (this.#repeatsLeft > 0 && key === this.#keys.at(-1)) {
       this.#repeatsLeft--;
       return;

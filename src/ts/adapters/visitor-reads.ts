@@ -11,6 +11,7 @@
  */
 
 import { warnOnce } from '../base/warning.js';
+import { Existing } from './existing.js';
 import { interceptList, interceptRecord, WATCHED, type ReadListener } from './field-reads.js';
 import { interceptLookups, interceptProperty, type Reader } from './intercept.js';
 import { eventOf, type LambdaEvent } from './lambda-event.js';
@@ -32,7 +33,19 @@ class Audience implements ReadListener {
   }
 }
 
-const audiences = /* @__PURE__ */ new WeakMap<object, Audience>();
+/** Gives an object its audience. */
+class Watched extends Existing {
+  readonly #audience: Audience;
+
+  constructor(target: object, audience: Audience) {
+    super(target);
+    this.#audience = audience;
+  }
+
+  static audienceOf(target: object): Audience | undefined {
+    return #audience in target ? target.#audience : undefined;
+  }
+}
 
 /** The parts of a request of Node. Imitations may lack some. */
 interface NodeRequest {
@@ -172,13 +185,16 @@ export class VisitorReads implements ReadListener {
 
   /** Joins the audience of an object. The first to do so calls `intercept`. */
   #join<T extends object>(target: T, intercept: (target: T, listener: ReadListener) => void): void {
-    let audience = audiences.get(target);
+    let audience = Watched.audienceOf(target);
     if (this.#audiences === undefined || audience?.members.includes(this) === true) {
       return;
     }
     if (audience === undefined) {
+      if (!Object.isExtensible(target)) {
+        return;
+      }
       audience = new Audience();
-      audiences.set(target, audience);
+      new Watched(target, audience);
       intercept(target, audience);
     }
     audience.members = audience.members.concat(this);
@@ -218,7 +234,7 @@ function interceptHeaders(headers: Headers, listener: ReadListener): void {
 /** Counts the names of a hit's `Vary` as reads of `fields`, for a cache around this one. */
 export function repeatReads(vary: readonly string[], fields: object): void {
   for (const name of vary) {
-    audiences.get(fields)?.note(name);
+    Watched.audienceOf(fields)?.note(name);
   }
 }
 

@@ -3,6 +3,7 @@
  * country. It works through the prototype of `headers`, so a copy of all fields does not throw.
  */
 
+import { Existing } from '../existing.js';
 import { prototypeWith } from '../intercept.js';
 import { refuseRead, type Cleaner } from './cleaner.js';
 
@@ -14,18 +15,7 @@ export interface Lost {
   readonly response: { readonly writableEnded?: boolean } | undefined;
 }
 
-/** Lets a subclass add its private fields to an object that exists. */
-// eslint-disable-next-line @typescript-eslint/no-extraneous-class -- its result is its purpose
-class Existing {
-  constructor(target: object) {
-    return target;
-  }
-}
-
-/**
- * Notes on an object with fields what they have lost. `new Headers` refuses a symbol there. In a
- * `WeakMap`, each request would survive until a full collection, since the value leads to its key.
- */
+/** Notes on an object with fields what they have lost. */
 class Guarded extends Existing {
   readonly #lost: Lost | undefined;
 
