@@ -1,7 +1,7 @@
 /** Reports which of the visitor's fields an app reads from an object or a list that has them. */
 
 import { VISITOR_FIELDS } from '../http/rules/harmless.js';
-import { interceptField, prototypeWith } from './intercept.js';
+import { interceptField, interceptProperty, prototypeWith } from './intercept.js';
 import { lowerCaseOf } from './removed-fields.js';
 
 /** Of `Forwarded`, the key leaves out the part with the address. */
@@ -15,6 +15,15 @@ export interface ReadListener {
   note(name: string, count?: number): void;
 }
 
+/**
+ * Who learns of the reads of one object. V8 keeps what an object's own accessors and prototype
+ * refer to until a full collection, so they reach the object only through this.
+ */
+export interface ObjectListener extends ReadListener {
+  /** The object, while anybody watches it. */
+  readonly target: object | undefined;
+}
+
 const INSPECT = /* @__PURE__ */ Symbol.for('nodejs.util.inspect.custom');
 
 /** With fewer fields, a handler may well read all of them in their order. */
@@ -24,18 +33,17 @@ const COPIED_FIELDS_MIN = 3;
 const isCopied = (name: string): boolean => !name.startsWith(':');
 
 /** Reports the reads of an object's fields, and of the names that it lacks. */
-export function interceptRecord(fields: object, listener: ReadListener): void {
+export function interceptRecord(fields: object, listener: ObjectListener): void {
   const names = Object.keys(fields);
   if (names.some((name) => WATCHED.has(name))) {
-    const keys = names.filter(isCopied);
-    new FieldReads(fields, keys, listener).start((key) => WATCHED.has(key));
+    new FieldReads(names.filter(isCopied), listener).startRecord(fields);
   }
-  const traps = new AbsentReads(fields, listener);
+  const traps = new AbsentReads(listener);
   Object.setPrototypeOf(fields, prototypeWith(Reflect.getPrototypeOf(fields), traps));
 }
 
 /** Reports the reads of the values in a list such as Node's `rawHeaders`. */
-export function interceptList(list: readonly string[], listener: ReadListener): void {
+export function interceptList(list: readonly string[], listener: ObjectListener): void {
   const keys: string[] = [];
   let hasWatched = false;
   for (let at = 0; at < list.length; at += 2) {
@@ -48,7 +56,13 @@ export function interceptList(list: readonly string[], listener: ReadListener): 
     }
   }
   if (hasWatched) {
-    new FieldReads(list, keys, listener).start(() => true);
+    const reads = new FieldReads(keys, listener);
+    for (const key of keys) {
+      interceptProperty(list, key, (get) => {
+        reads.onRead(key);
+        return get();
+      });
+    }
     Object.defineProperties(list, LIST_METHODS);
   }
 }
@@ -78,13 +92,15 @@ function plainList(this: readonly string[]): string[] {
   return [...this];
 }
 
+function plainRecord(this: object): object {
+  return { ...this };
+}
+
 /** The traps of the prototype of an object with fields. */
 class AbsentReads implements ProxyHandler<object> {
-  readonly #fields: object;
   readonly #listener: ReadListener;
 
-  constructor(fields: object, listener: ReadListener) {
-    this.#fields = fields;
+  constructor(listener: ReadListener) {
     this.#listener = listener;
   }
 
@@ -92,8 +108,7 @@ class AbsentReads implements ProxyHandler<object> {
     if (typeof name === 'string') {
       this.#listener.note(name);
     }
-    const isShown = name === INSPECT && receiver === this.#fields;
-    return isShown ? () => ({ ...this.#fields }) : Reflect.get(parent, name, receiver);
+    return name === INSPECT ? plainRecord : Reflect.get(parent, name, receiver);
   }
 
   has(parent: object, name: string | symbol): boolean {
@@ -107,40 +122,35 @@ class AbsentReads implements ProxyHandler<object> {
  * all equally often.
  */
 class FieldReads {
-  readonly #fields: object;
-  readonly #listener: ReadListener;
+  readonly #listener: ObjectListener;
   /** The keys when the last sequence of reads began, and how often it has read each so far. */
   #keys: readonly string[];
   #counts: number[] = [];
   readonly #allKeys: readonly string[];
   /** How often a copy that has just ended may read its last key again. */
   #repeatsLeft = 0;
-  /** The keys that only tell a copy. They are intercepted at the first read, which is rare. */
-  #later: string[] = [];
+  /** Whether the keys that only tell a copy wait for the first read, which is rare. */
+  #isPartial = false;
 
-  constructor(fields: object, keys: readonly string[], listener: ReadListener) {
-    this.#fields = fields;
+  constructor(keys: readonly string[], listener: ObjectListener) {
     this.#listener = listener;
     this.#keys = keys;
     this.#allKeys = keys;
   }
 
-  /** A copy begins with the first key, or with the second if the app has deleted that. */
-  start(isWatched: (key: string) => boolean): void {
-    for (const [at, key] of this.#allKeys.entries()) {
-      if (at < 2 || isWatched(key)) {
-        interceptField(this.#fields, key, this);
-      } else {
-        this.#later.push(key);
-      }
-    }
+  startRecord(fields: object): void {
+    this.#isPartial = true;
+    this.#intercept(fields, true);
   }
 
   onRead(key: string): void {
-    for (const later of this.#later.splice(0)) {
-      if (Object.hasOwn(this.#fields, later)) {
-        interceptField(this.#fields, later, this);
-      }
+    const fields = this.#listener.target;
+    if (fields === undefined) {
+      return;
+    }
+    if (this.#isPartial) {
+      this.#isPartial = false;
+      this.#intercept(fields, false);
     }
     if (this.#repeatsLeft > 0 && key === this.#keys.at(-1)) {
       this.#repeatsLeft--;
@@ -152,13 +162,23 @@ class FieldReads {
     if (at > 0 && key === this.#keys[at - 1]) {
       this.#counts[at - 1]!++;
     } else if (at === 0 || key !== this.#keys[at]) {
-      this.#keys = this.#allKeys.filter((it) => Object.hasOwn(this.#fields, it));
+      this.#keys = this.#allKeys.filter((it) => Object.hasOwn(fields, it));
       this.#counts = key === this.#keys[0] ? [1] : [];
     } else if (at < this.#keys.length - 1) {
       this.#counts.push(1);
     } else {
       this.#endCopy();
     }
+  }
+
+  /** A copy begins with the first key, or with the second if the app has deleted that. */
+  #intercept(fields: object, isAtStart: boolean): void {
+    this.#allKeys.forEach((key, at) => {
+      const isEarly = at < 2 || WATCHED.has(key);
+      if (isEarly === isAtStart && Object.hasOwn(fields, key)) {
+        interceptField(fields, key, this);
+      }
+    });
   }
 
   #endCopy(): void {
@@ -175,7 +195,7 @@ class FieldReads {
 
   /** In a list, the name stands before the value, wherever the app has moved both. */
   #note(key: string, count: number): void {
-    const fields = this.#fields;
+    const fields = this.#listener.target;
     const name = Array.isArray(fields) ? lowerCaseOf(String(fields[Number(key) - 1])) : key;
     this.#listener.note(name, count);
   }
