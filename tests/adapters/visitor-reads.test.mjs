@@ -140,13 +140,14 @@ for (const [name, start] of Object.entries(SITES)) {
       }
     });
 
-    test('a copy is no read after the handler has deleted headers', async (t) => {
+    test('a copy is no read after the handler has deleted the first headers', async (t) => {
       const page = ({ node: { headers } }) => {
-        delete headers[Object.keys(headers)[0]];
-        delete headers.accept;
-        return Object.keys({ ...headers }).includes('accept') ? 'accept' : 'a';
+        for (const name of Object.keys(headers).slice(0, 2)) delete headers[name];
+        return 'x-first' in { ...headers } ? 'kept' : 'a';
       };
-      assert.equal(await visits(await start(t, { page }), PHONE, LAPTOP), 'a a!');
+      const first = { 'x-first': '1', 'x-second': '2', 'x-third': '3' };
+      const visitors = [PHONE, LAPTOP].map((visitor) => ({ ...first, ...visitor }));
+      assert.equal(await visits(await start(t, { page }), ...visitors), 'a a!');
     });
 
     test('reading all headers but one is no copy', async (t) => {

@@ -36,7 +36,11 @@ const isCopied = (name: string): boolean => !name.startsWith(':');
 export function interceptRecord(fields: object, listener: ObjectListener): void {
   const names = Object.keys(fields);
   if (names.some((name) => WATCHED.has(name))) {
-    new FieldReads(names.filter(isCopied), listener).startRecord(fields);
+    const keys = names.filter(isCopied);
+    const reads = new FieldReads(keys, listener);
+    for (const key of keys) {
+      interceptField(fields, key, reads);
+    }
   }
   const traps = new AbsentReads(listener);
   Object.setPrototypeOf(fields, prototypeWith(Reflect.getPrototypeOf(fields), traps));
@@ -129,8 +133,6 @@ class FieldReads {
   readonly #allKeys: readonly string[];
   /** How often a copy that has just ended may read its last key again. */
   #repeatsLeft = 0;
-  /** Whether the keys that only tell a copy wait for the first read, which is rare. */
-  #isPartial = false;
 
   constructor(keys: readonly string[], listener: ObjectListener) {
     this.#listener = listener;
@@ -138,19 +140,10 @@ class FieldReads {
     this.#allKeys = keys;
   }
 
-  startRecord(fields: object): void {
-    this.#isPartial = true;
-    this.#intercept(fields, true);
-  }
-
   onRead(key: string): void {
     const fields = this.#listener.target;
     if (fields === undefined) {
       return;
-    }
-    if (this.#isPartial) {
-      this.#isPartial = false;
-      this.#intercept(fields, false);
     }
     if (this.#repeatsLeft > 0 && key === this.#keys.at(-1)) {
       this.#repeatsLeft--;
@@ -169,16 +162,6 @@ class FieldReads {
     } else {
       this.#endCopy();
     }
-  }
-
-  /** A copy begins with the first key, or with the second if the app has deleted that. */
-  #intercept(fields: object, isAtStart: boolean): void {
-    this.#allKeys.forEach((key, at) => {
-      const isEarly = at < 2 || WATCHED.has(key);
-      if (isEarly === isAtStart && Object.hasOwn(fields, key)) {
-        interceptField(fields, key, this);
-      }
-    });
   }
 
   #endCopy(): void {
