@@ -259,9 +259,10 @@ test("the manual's example serves concurrent requests in workerd", async (t) => 
   const miniflare = startMiniflare({ manifest: manifestOf(outfile), env });
   t.after(() => miniflare.dispose());
   const crowd = async (name) => {
-    const ask = (id) => miniflare.dispatchFetch(`http://localhost/?id=${id % 4}&name=${name}`);
-    const answers = await Promise.all(range(8).map(ask));
-    return [...new Set(await Promise.all(answers.map((answer) => answer.text())))];
+    // A garbage collection cancels a body of Miniflare that is not being read yet.
+    const ask = async (id) =>
+      (await miniflare.dispatchFetch(`http://localhost/?id=${id % 4}&name=${name}`)).text();
+    return [...new Set(await Promise.all(range(8).map(ask)))];
   };
   const inNode = open(t).namespace('users');
   assert.deepEqual(await crowd('Ada'), ['"Ada"']);
