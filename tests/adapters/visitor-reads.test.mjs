@@ -243,6 +243,19 @@ test('Express: a hook of later middleware counts as the handler', async (t) => {
   assert.equal((await get('/', LAPTOP)).fields['x-device'], 'laptop');
 });
 
+test('Express: a second cache sees reads through a Proxy of rawHeaders', async (t) => {
+  const cached = () => need('tidecache/express').routeCache(new TTLCache(), { ttl: '1h' });
+  const wrap = (request, _, next) => {
+    request.rawHeaders = new Proxy(request.rawHeaders, {});
+    next();
+  };
+  const app = need('express')().use(cached(), wrap, cached(), ({ rawHeaders }, response) => {
+    response.send(rawHeaders[rawHeaders.indexOf('user-agent') + 1]);
+  });
+  const get = await clientOf(t, app.listen(0, '127.0.0.1'));
+  assert.equal(await visits(get, ...BOTH_TWICE), 'phone laptop phone! laptop!');
+});
+
 test('Express: an object that inherits from the request or its headers has its own', async (t) => {
   const page = ({ node }) => {
     const [part, fields] = [Object.create(node), Object.create(node.headers)];

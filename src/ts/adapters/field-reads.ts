@@ -1,7 +1,12 @@
-/** Reports which of the visitor's fields an app reads from an object or a list that has them. */
+/**
+ * Reports which of the visitor's fields an app reads from an object or a list that has them.
+ *
+ * V8 keeps what an object's own accessors and prototype refer to until a full collection. So they
+ * do not refer to the object, but get it with each read.
+ */
 
 import { VISITOR_FIELDS } from '../http/rules/harmless.js';
-import { interceptField, interceptProperty, prototypeWith } from './intercept.js';
+import { interceptField, interceptItems, prototypeWith } from './intercept.js';
 import { lowerCaseOf } from './removed-fields.js';
 
 /** Of `Forwarded`, the key leaves out the part with the address. */
@@ -15,15 +20,6 @@ export interface ReadListener {
   note(name: string, count?: number): void;
 }
 
-/**
- * Who learns of the reads of one object. V8 keeps what an object's own accessors and prototype
- * refer to until a full collection, so they reach the object only through this.
- */
-export interface ObjectListener extends ReadListener {
-  /** The object, while anybody watches it. */
-  readonly target: object | undefined;
-}
-
 const INSPECT = /* @__PURE__ */ Symbol.for('nodejs.util.inspect.custom');
 
 /** With fewer fields, a handler may well read all of them in their order. */
@@ -33,7 +29,7 @@ const COPIED_FIELDS_MIN = 3;
 const isCopied = (name: string): boolean => !name.startsWith(':');
 
 /** Reports the reads of an object's fields, and of the names that it lacks. */
-export function interceptRecord(fields: object, listener: ObjectListener): void {
+export function interceptRecord(fields: object, listener: ReadListener): void {
   const names = Object.keys(fields);
   if (names.some((name) => WATCHED.has(name))) {
     const keys = names.filter(isCopied);
@@ -47,7 +43,7 @@ export function interceptRecord(fields: object, listener: ObjectListener): void 
 }
 
 /** Reports the reads of the values in a list such as Node's `rawHeaders`. */
-export function interceptList(list: readonly string[], listener: ObjectListener): void {
+export function interceptList(list: readonly string[], listener: ReadListener): void {
   const keys: string[] = [];
   let hasWatched = false;
   for (let at = 0; at < list.length; at += 2) {
@@ -60,13 +56,7 @@ export function interceptList(list: readonly string[], listener: ObjectListener)
     }
   }
   if (hasWatched) {
-    const reads = new FieldReads(keys, listener);
-    for (const key of keys) {
-      interceptProperty(list, key, (get) => {
-        reads.onRead(key);
-        return get();
-      });
-    }
+    interceptItems(list, keys, new FieldReads(keys, listener, list));
     Object.defineProperties(list, LIST_METHODS);
   }
 }
@@ -126,7 +116,9 @@ class AbsentReads implements ProxyHandler<object> {
  * all equally often.
  */
 class FieldReads {
-  readonly #listener: ObjectListener;
+  readonly #listener: ReadListener;
+  /** Set if the keys are those of a list, whose accessors are shared. */
+  readonly #list: readonly string[] | undefined;
   /** The keys when the last sequence of reads began, and how often it has read each so far. */
   #keys: readonly string[];
   #counts: number[] = [];
@@ -134,17 +126,14 @@ class FieldReads {
   /** How often a copy that has just ended may read its last key again. */
   #repeatsLeft = 0;
 
-  constructor(keys: readonly string[], listener: ObjectListener) {
+  constructor(keys: readonly string[], listener: ReadListener, list?: readonly string[]) {
+    this.#list = list;
     this.#listener = listener;
     this.#keys = keys;
     this.#allKeys = keys;
   }
 
-  onRead(key: string): void {
-    const fields = this.#listener.target;
-    if (fields === undefined) {
-      return;
-    }
+  onRead(key: string, fields: object): void {
     if (this.#repeatsLeft > 0 && key === this.#keys.at(-1)) {
       this.#repeatsLeft--;
       return;
@@ -178,8 +167,7 @@ class FieldReads {
 
   /** In a list, the name stands before the value, wherever the app has moved both. */
   #note(key: string, count: number): void {
-    const fields = this.#listener.target;
-    const name = Array.isArray(fields) ? lowerCaseOf(String(fields[Number(key) - 1])) : key;
+    const name = this.#list === undefined ? key : lowerCaseOf(String(this.#list[Number(key) - 1]));
     this.#listener.note(name, count);
   }
 }

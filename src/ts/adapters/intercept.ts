@@ -63,19 +63,61 @@ class SharedAccessors {
 
 const accessorsOf = /* @__PURE__ */ memoized((name) => new SharedAccessors(name));
 
+/** Who learns of the reads of some keys. */
+interface KeyListener {
+  onRead(key: string, receiver: object): void;
+}
+
+/** Under this key, a list has its listener, and its former items in the order of their keys. */
+const ITEMS = /* @__PURE__ */ Symbol('tidecache.items');
+interface WithItems {
+  readonly [ITEMS]: {
+    readonly keys: readonly string[];
+    readonly found: readonly PropertyDescriptor[];
+    readonly listener: KeyListener;
+  };
+}
+
+/** Tells `listener` of each read of some items. */
+export function interceptItems(list: object, keys: readonly string[], listener: KeyListener): void {
+  if (ITEMS in list) {
+    // It is a `Proxy` of a list that is intercepted already.
+    for (const key of keys) {
+      interceptField(list, key, listener);
+    }
+    return;
+  }
+  const found = keys.map((key) => Object.getOwnPropertyDescriptor(list, key)!);
+  Object.defineProperty(list, ITEMS, { value: { keys, found, listener } });
+  for (const key of keys) {
+    Reflect.defineProperty(list, key, accessorsOfItem(key));
+  }
+}
+
+/** All lists share them, since V8 would keep a list's own until a full collection. */
+const accessorsOfItem = /* @__PURE__ */ memoized((key): PropertyDescriptor => {
+  const foundIn = ({ [ITEMS]: { keys, found } }: WithItems): PropertyDescriptor =>
+    found[keys.indexOf(key)]!;
+  return {
+    get(this: WithItems): unknown {
+      this[ITEMS].listener.onRead(key, this);
+      return valueOf(foundIn(this), this);
+    },
+    set(this: WithItems, value: unknown): void {
+      assign(foundIn(this), this, key, value);
+    },
+  };
+});
+
 /**
  * Tells `listener` of each read of an own property. It is for an object with fields, which can take
  * no symbol, since `new Headers` would refuse it.
  */
-export function interceptField(
-  target: object,
-  key: string,
-  listener: { onRead(key: string): void },
-): void {
+export function interceptField(target: object, key: string, listener: KeyListener): void {
   const found = Object.getOwnPropertyDescriptor(target, key)!;
   Reflect.defineProperty(target, key, {
     get(this: object): unknown {
-      listener.onRead(key);
+      listener.onRead(key, this);
       return valueOf(found, this);
     },
     set(this: object, value: unknown): void {

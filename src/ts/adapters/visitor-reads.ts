@@ -12,8 +12,7 @@
 
 import { warnOnce } from '../base/warning.js';
 import { Existing } from './existing.js';
-import { interceptList, interceptRecord, WATCHED } from './field-reads.js';
-import type { ObjectListener, ReadListener } from './field-reads.js';
+import { interceptList, interceptRecord, WATCHED, type ReadListener } from './field-reads.js';
 import { interceptLookups, interceptProperty, type Reader } from './intercept.js';
 import { eventOf, type LambdaEvent } from './lambda-event.js';
 
@@ -24,8 +23,7 @@ const ADDRESS = ':address';
 const OF_THE_ORIGIN = ['protocol', 'host', 'hostname'];
 
 /** Who watches an object. A socket outlives its requests, and a request may pass several caches. */
-class Audience implements ObjectListener {
-  target: object | undefined;
+class Audience implements ReadListener {
   members: readonly ReadListener[] = [];
 
   note(name: string, count?: number): void {
@@ -177,9 +175,6 @@ export class VisitorReads implements ReadListener {
   readonly close = (): void => {
     for (const audience of this.#audiences ?? []) {
       audience.members = audience.members.filter((member) => member !== this);
-      if (audience.members.length === 0) {
-        audience.target = undefined;
-      }
     }
     this.#audiences = undefined;
   };
@@ -189,7 +184,7 @@ export class VisitorReads implements ReadListener {
   }
 
   /** Joins the audience of an object. The first to do so calls `intercept`. */
-  #join<T extends object>(target: T, intercept: (target: T, audience: Audience) => void): void {
+  #join<T extends object>(target: T, intercept: (target: T, listener: ReadListener) => void): void {
     let audience = Watched.audienceOf(target);
     if (this.#audiences === undefined || audience?.members.includes(this) === true) {
       return;
@@ -202,8 +197,8 @@ export class VisitorReads implements ReadListener {
       new Watched(target, audience);
       intercept(target, audience);
     }
-    audience.target = target;
-    audience.members = [...audience.members, this];
+    // A spread would reserve room for 16 more members.
+    audience.members = audience.members.concat([this]);
     this.#audiences.push(audience);
   }
 
