@@ -235,6 +235,11 @@ impl HybridClock {
         self.writer = self.writer.rotate_left(1).wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1;
     }
 
+    /// Whether it has been reset since it generated `version`, so that later versions may be lower.
+    pub(super) const fn is_reset_since(&self, version: Version) -> bool {
+        version.writer() != self.writer
+    }
+
     /// Returns corrected time in milliseconds since 1970, or the wall clock before the first
     /// sample.
     pub(super) fn wall_ms(&self, now: Now) -> u64 {

@@ -508,6 +508,14 @@ impl Write {
     }
 
     fn send(&mut self, exchange: &mut Exchange, replica: usize) {
+        if self.standing != Standing::Newest && exchange.clock.is_reset_since(self.version) {
+            // A later write may have a lower version, and sending this one again would undo it.
+            self.replicas[replica].state = WriteState::Failed(Cause::Clock);
+            if self.standing == Standing::Replaced {
+                self.standing = Standing::Waiting(None);
+            }
+            return;
+        }
         let to = Correlation { index: replica as u32, tag: self.tag() };
         let message = self.message();
         let result = exchange.send(self.replicas[replica].node, to, Purpose::Write, message);

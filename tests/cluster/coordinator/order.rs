@@ -86,6 +86,26 @@ fn a_replaced_write_gets_no_second_round_and_succeeds_with_the_later_write() {
 }
 
 #[test]
+fn a_replaced_write_is_not_sent_again_after_the_clock_was_set_back() {
+    let mut alone = Alone::greeted(3, 0);
+    let earlier = send(&mut alone, 1, put_of(b"k"));
+    // This node asks for the write again in 100 ms.
+    alone.answer_write(2, Reply::Clock { wall_ms: WALL_MS - 600 });
+    alone.ask(2, delete());
+    for node in 0..2 {
+        alone.answer_write(node, Reply::Clock { wall_ms: WALL_MS - 60_000 });
+    }
+    assert!(alone.written(0) < earlier.1);
+    let before = alone.count(Purpose::Write);
+    alone.wait(200);
+    for node in 0..2 {
+        alone.answer_write(node, Reply::Applied);
+    }
+    alone.wait(200);
+    assert_eq!((alone.count(Purpose::Write), stored(&alone)), (before, vec![1, 2]));
+}
+
+#[test]
 fn a_write_that_is_answered_after_a_later_one_has_succeeded_sends_nothing_more() {
     let mut alone = Alone::greeted(3, 0);
     let earlier = send(&mut alone, 1, put_of(b"k"));
