@@ -150,6 +150,14 @@ for (const [name, start] of Object.entries(SITES)) {
       assert.equal(await visits(await start(t, { page }), ...visitors), 'a a!');
     });
 
+    test('reading some headers through their copied accessors is no copy', async (t) => {
+      const page = ({ node: { headers } }) => {
+        const all = Object.entries(Object.getOwnPropertyDescriptors(headers)).slice(0, 3);
+        return { ...Object.defineProperties({}, Object.fromEntries(all)) }['user-agent'];
+      };
+      assert.equal(await visits(await start(t, { page }), PHONE, LAPTOP), 'phone laptop');
+    });
+
     test('reading all headers but one is no copy', async (t) => {
       const page = ({ node: { headers } }) => {
         const names = Object.keys(headers).filter((name) => name !== 'x-forwarded-proto');

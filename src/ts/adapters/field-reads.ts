@@ -20,6 +20,12 @@ export interface ReadListener {
   note(name: string, count?: number): void;
 }
 
+/** Who learns of the reads of one object. */
+export interface ObjectListener extends ReadListener {
+  /** Whether this is that object, and not one that has got its accessors. */
+  isOf(target: object): boolean;
+}
+
 const INSPECT = /* @__PURE__ */ Symbol.for('nodejs.util.inspect.custom');
 
 /** With fewer fields, a handler may well read all of them in their order. */
@@ -29,7 +35,7 @@ const COPIED_FIELDS_MIN = 3;
 const isCopied = (name: string): boolean => !name.startsWith(':');
 
 /** Reports the reads of an object's fields, and of the names that it lacks. */
-export function interceptRecord(fields: object, listener: ReadListener): void {
+export function interceptRecord(fields: object, listener: ObjectListener): void {
   const names = Object.keys(fields);
   if (names.some((name) => WATCHED.has(name))) {
     const keys = names.filter(isCopied);
@@ -43,7 +49,7 @@ export function interceptRecord(fields: object, listener: ReadListener): void {
 }
 
 /** Reports the reads of the values in a list such as Node's `rawHeaders`. */
-export function interceptList(list: readonly string[], listener: ReadListener): void {
+export function interceptList(list: readonly string[], listener: ObjectListener): void {
   const keys: string[] = [];
   let hasWatched = false;
   for (let at = 0; at < list.length; at += 2) {
@@ -116,7 +122,7 @@ class AbsentReads implements ProxyHandler<object> {
  * all equally often.
  */
 class FieldReads {
-  readonly #listener: ReadListener;
+  readonly #listener: ObjectListener;
   /** Set if the keys are those of a list, whose accessors are shared. */
   readonly #list: readonly string[] | undefined;
   /** The keys when the last sequence of reads began, and how often it has read each so far. */
@@ -126,14 +132,14 @@ class FieldReads {
   /** How often a copy that has just ended may read its last key again. */
   #repeatsLeft = 0;
 
-  constructor(keys: readonly string[], listener: ReadListener, list?: readonly string[]) {
+  constructor(keys: readonly string[], listener: ObjectListener, list?: readonly string[]) {
     this.#list = list;
     this.#listener = listener;
     this.#keys = keys;
     this.#allKeys = keys;
   }
 
-  onRead(key: string, fields: object): void {
+  onRead(key: string, receiver: object): void {
     if (this.#repeatsLeft > 0 && key === this.#keys.at(-1)) {
       this.#repeatsLeft--;
       return;
@@ -144,7 +150,9 @@ class FieldReads {
     if (at > 0 && key === this.#keys[at - 1]) {
       this.#counts[at - 1]!++;
     } else if (at === 0 || key !== this.#keys[at]) {
-      this.#keys = this.#allKeys.filter((it) => Object.hasOwn(fields, it));
+      const fields = this.#list ?? receiver;
+      const isKnown = this.#listener.isOf(fields);
+      this.#keys = this.#allKeys.filter((it) => !isKnown || Object.hasOwn(fields, it));
       this.#counts = key === this.#keys[0] ? [1] : [];
     } else if (at < this.#keys.length - 1) {
       this.#counts.push(1);

@@ -12,7 +12,8 @@
 
 import { warnOnce } from '../base/warning.js';
 import { Existing } from './existing.js';
-import { interceptList, interceptRecord, WATCHED, type ReadListener } from './field-reads.js';
+import { interceptList, interceptRecord, WATCHED } from './field-reads.js';
+import type { ObjectListener, ReadListener } from './field-reads.js';
 import { interceptLookups, interceptProperty, type Reader } from './intercept.js';
 import { eventOf, type LambdaEvent } from './lambda-event.js';
 
@@ -23,8 +24,12 @@ const ADDRESS = ':address';
 const OF_THE_ORIGIN = ['protocol', 'host', 'hostname'];
 
 /** Who watches an object. A socket outlives its requests, and a request may pass several caches. */
-class Audience implements ReadListener {
+class Audience implements ObjectListener {
   members: readonly ReadListener[] = [];
+
+  isOf(target: object): boolean {
+    return Watched.audienceOf(target) === this;
+  }
 
   note(name: string, count?: number): void {
     for (const member of this.members) {
@@ -184,7 +189,7 @@ export class VisitorReads implements ReadListener {
   }
 
   /** Joins the audience of an object. The first to do so calls `intercept`. */
-  #join<T extends object>(target: T, intercept: (target: T, listener: ReadListener) => void): void {
+  #join<T extends object>(target: T, intercept: (target: T, audience: Audience) => void): void {
     let audience = Watched.audienceOf(target);
     if (this.#audiences === undefined || audience?.members.includes(this) === true) {
       return;
